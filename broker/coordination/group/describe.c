@@ -178,3 +178,17 @@ bool kgroup_is_share(const struct kgroup_coord *c, struct slice group_id)
     const struct kgroup *g = kgroup_find(c, group_id);
     return g && g->type == KGROUP_SHARE;
 }
+
+bool kgroup_had_members(const struct kgroup_coord *c, struct slice group_id)
+{
+    const struct kgroup *g = kgroup_find(c, group_id);
+    return g && (g->modern || g->protocol_type.n);
+}
+
+int64_t kgroup_committed(struct kgroup_coord *c, struct slice group_id, struct slice topic,
+                         int32_t partition)
+{
+    const struct kgroup *g = kgroup_find(c, group_id);
+    const struct koffset *o = g ? koffset_find(c, g, topic, partition) : NULL;
+    return o && o->known ? o->offset : -1;
+}

@@ -46,6 +46,10 @@ struct kgroup_stats kgroup_stats(const struct kgroup_coord *c); // visits all gr
 
 bool kgroup_is_loaded(const struct kgroup_coord *c, int32_t partition); // of __consumer_offsets
 bool kgroup_is_share(const struct kgroup_coord *c, struct slice group_id);
+bool kgroup_had_members(const struct kgroup_coord *c, struct slice group_id);
+// -1: the group has none in this partition.
+int64_t kgroup_committed(struct kgroup_coord *c, struct slice group_id, struct slice topic,
+                         int32_t partition);
 // Visits the groups of a partition of __consumer_offsets one after the other, if it is loaded.
 // Returns false if there is no such partition.
 bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,

@@ -174,8 +174,6 @@ void kserve_remove_aside(struct khandlers *h, struct krequest *r)
         krequest_respond(r, to);
         return;
     }
-    struct kprincipal who = krequest_principal(r);
-    log_info(&h->env->log, "User:%s removes %s (from %s)", who.user, a->path, who.host);
     a->job = (struct kstore_job){.job.run = remove_file, .done = on_removed};
     kstore_put_on_lane(h->store, ENV_LANE_LOG, &a->job);
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DeleteRecords: raises the start offset of logs, and waits until the ISR has done the same.
+#include "base/slice_text.h"
 #include "broker/inbound/api/log_task.h"
+#include "broker/inbound/net/audit.h"
 
 enum { TO_HIGH_WATERMARK = -1 }; // a special offset
 
@@ -78,6 +80,24 @@ static void put_result(struct krequest *r, struct kwork *w, void *item)
     to->low_watermark = w->error ? -1 : w->state.start;
 }
 
+static void begin_audit(struct krequest *r, struct slice topic)
+{
+    kaudit_change(r, KEVENT_topic_trimmed, "topic", topic, "trims partitions of topic %s",
+                  kaudit_text(r, topic));
+    if (slice_ends_with(topic, "-repartition")) { // Kafka Streams trims these twice a minute.
+        kaudit_mark_routine(r);
+    }
+}
+
+static void audit(struct krequest *r, const struct kreplica *p, int64_t before)
+{
+    if (before > p->log.state.start) {
+        kaudit_item(r, p->topic->image->name, p->index,
+                    KAUDIT_FMT(r, "%d=%lld", p->index, (long long)p->log.state.start),
+                    KAUDIT_FMT(r, "%d=%lld", p->index, (long long)before));
+    }
+}
+
 void kserve_delete_records(struct khandlers *h, struct krequest *r)
 {
     const struct delete_records_request *q = r->msg;
@@ -90,6 +110,7 @@ void kserve_delete_records(struct khandlers *h, struct krequest *r)
         const struct delete_records_request_topic *from = &q->topics[i];
         struct delete_records_response_topic *to = &out->topics[i];
         to->name = from->name;
+        begin_audit(r, from->name);
         KLIST_MAKE(r, to->partitions, delete_records_response_partition, from->partitions_n);
         for (int32_t k = 0; k < from->partitions_n; k++) {
             const struct delete_records_request_partition *p = &from->partitions[k];
@@ -104,6 +125,7 @@ void kserve_delete_records(struct khandlers *h, struct krequest *r)
                 *error = KERR_OFFSET_OUT_OF_RANGE;
             } else if (at) {
                 int64_t before = p->offset < 0 ? at->core.high_watermark : p->offset;
+                audit(r, at, before);
                 struct kremoval removal = kreplica_removal(at, KREMOVAL_DELETE_RECORDS, before);
                 klog_task_add(task, (struct kwork){.log = &at->log, .removal = removal},
                               &to->partitions[k]);

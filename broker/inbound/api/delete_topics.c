@@ -68,7 +68,6 @@ static void delete_topic(struct kpending *op, int32_t index)
     } else if (!t || t->image->created != i->created) {
         kpending_refuse(op, i, KERR_UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic");
     } else if (kcreation_charge(i, t->image->partitions_n, VERSION_STRICT_QUOTA)) {
-        krequest_log_topic(op->owner, "deletes", i->name, t->image->id);
         kpending_send(i, kchange_message(h->admin, KCLUSTER_DELETE, i->name));
     }
 }

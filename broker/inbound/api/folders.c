@@ -226,7 +226,6 @@ static void write_partitions(struct khandlers *h, struct krequest *r)
     if (!c) {
         return;
     }
-    krequest_log_topic(r, q->has_settings ? "undeletes" : "adopts", q->topic, c->topic.id);
     c->items = arena_alloc(&c->mem, (size_t)q->partitions_n * sizeof(*c->items));
     for (; c->items_n < q->partitions_n; c->items_n++) {
         const struct adopt_folders_request_partition *p = &q->partitions[c->items_n];

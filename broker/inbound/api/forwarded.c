@@ -22,7 +22,8 @@ struct forwarded {
 struct ksender krequest_sender(const struct krequest *r)
 {
     return (struct ksender){slice_str(krequest_user(r)), r->head.client,
-                            r->envelope ? r->envelope->address : r->conn->peer};
+                            r->envelope ? r->envelope->address : r->conn->peer,
+                            krequest_principal(r).host};
 }
 
 // 0: the message has no such field.

@@ -5,6 +5,7 @@
 // ListGroups, DeleteGroups, ShareGroupDescribe, AlterShareGroupOffsets and DeleteShareGroupOffsets.
 #include "broker/inbound/api/groups.h"
 #include "broker/coordination/runtime/coordinators.h"
+#include "broker/inbound/api/audit_offsets.h"
 
 enum { VERSION_TOPIC_IDS = 10, VERSION_TXN_TOPIC_IDS = 6 };
 
@@ -79,12 +80,15 @@ void kserve_offset_delete(struct khandlers *h, struct krequest *r)
                             KERR_UNKNOWN_TOPIC_OR_PARTITION);
         }
     }
+    kaudit_offset_delete(h, r);
     kgroup_request_serve(h, r, keep_errors(r, &f));
 }
 
 void kserve_offset_commit(struct khandlers *h, struct krequest *r)
 {
-    kgroup_request_serve(h, r, koffset_commit_refusals(r, r->msg));
+    const int16_t *refused = koffset_commit_refusals(r, r->msg);
+    kaudit_offset_commit(h, r);
+    kgroup_request_serve(h, r, refused);
 }
 
 void kfilter_list_groups(struct krequest *r, void *response)

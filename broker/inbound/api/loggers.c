@@ -55,8 +55,9 @@ static void check(struct kpending_item *i, const struct kconfig_change *c)
     int logger = find(klogger_names, KLOGGERS, c->key);
     bool sets = c->operation == KCONFIG_SET;
     if (logger == KLOGGERS) {
-        kpending_refuse(i->of, i, KERR_INVALID_CONFIG, "the loggers of this broker are %s and %s",
-                        klogger_names[KLOGGER_ROOT], klogger_names[KLOGGER_REQUESTS]);
+        kpending_refuse(i->of, i, KERR_INVALID_CONFIG,
+                        "the loggers of this broker are %s, %s and %s", klogger_names[KLOGGER_ROOT],
+                        klogger_names[KLOGGER_REQUESTS], klogger_names[KLOGGER_AUTHORIZER]);
     } else if (sets && find(klevel_names, KLEVELS, c->value) == KLEVELS) {
         kpending_refuse(i->of, i, KERR_INVALID_CONFIG,
                         "a log level is FATAL, ERROR, WARN, INFO, DEBUG or TRACE");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/inbound/api/handlers.h"
+#include "broker/inbound/net/audit.h"
 #include "broker/replication/replica/manager.h"
 
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
@@ -13,9 +14,9 @@ struct visit {
     struct kstore_task task; // first; its owner is the request
     bool (*each)(void *visit, const struct plog_loss *loss);
     struct slice topic;
-    struct buf losses; // of struct record_loss
-    struct arena mem;  // for their topics, because a job must not use that of the request
-    const struct logger *log;
+    struct buf losses;       // of struct record_loss
+    struct arena mem;        // for their topics, because a job must not use that of the request
+    struct buf acknowledged; // a byte for each of them
     int16_t error;
 };
 
@@ -106,19 +107,31 @@ static bool is_listed(void *visit, const struct plog_loss *loss)
 {
     const struct visit *v = visit;
     struct record_loss x = to_wire(loss);
-    if (!v->losses.n || !bsearch(&x, v->losses.p, v->losses.n / sizeof(x), sizeof(x), compare)) {
-        return false;
+    const uint8_t *found =
+        v->losses.n ? bsearch(&x, v->losses.p, v->losses.n / sizeof(x), sizeof(x), compare) : NULL;
+    if (found) {
+        v->acknowledged.p[(size_t)(found - v->losses.p) / sizeof(x)] = true;
     }
-    log_info(v->log, "%s-%d: an operator acknowledges the loss from offset %lld on", loss->topic,
-             loss->partition, (long long)loss->from);
-    return true;
+    return found != NULL;
 }
 
 static void on_acknowledged(struct kstore_task *t)
 {
     struct visit *v = (struct visit *)t;
+    struct krequest *r = t->owner;
+    const struct record_loss *all = (const void *)v->losses.p;
+    for (size_t i = 0; i < v->acknowledged.n; i++) {
+        if (v->acknowledged.p[i]) {
+            kaudit_change(r, KEVENT_loss_acknowledged, "topic", all[i].topic,
+                          "acknowledges the loss from offset %lld on in %s-%d on broker %d",
+                          (long long)all[i].first_offset, kaudit_text(r, all[i].topic),
+                          all[i].partition, r->handlers->meta->self.id);
+            kaudit_whole(r, NULL, NULL);
+        }
+    }
     buf_fini(&v->losses);
-    krequest_respond(t->owner, &(struct acknowledge_losses_response){v->error});
+    buf_fini(&v->acknowledged);
+    krequest_respond(r, &(struct acknowledge_losses_response){v->error});
 }
 
 void kserve_acknowledge_losses(struct khandlers *h, struct krequest *r)
@@ -126,10 +139,11 @@ void kserve_acknowledge_losses(struct khandlers *h, struct krequest *r)
     const struct acknowledge_losses_request *q = r->msg;
     struct visit *v = new_visit(r, on_acknowledged);
     v->each = is_listed;
-    v->log = &h->store->env->log;
+    kaudit_expect(r);
     if (q->losses_n > 0) {
         buf_put(&v->losses, q->losses, (size_t)q->losses_n * sizeof(*q->losses));
         must(v->losses.p);
+        memset(buf_reserve(&v->acknowledged, (size_t)q->losses_n), 0, (size_t)q->losses_n);
         qsort(v->losses.p, (size_t)q->losses_n, sizeof(*q->losses), compare);
     }
     kstore_put(h->store, &v->task);

@@ -2,6 +2,7 @@
 //
 // RestoreTopic: begins the restore of a topic from the bucket, or tells how far it has come.
 #include "broker/inbound/api/handlers.h"
+#include "broker/inbound/net/audit.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/topic_config.h"
 #include "broker/replication/backup/restore.h"
@@ -82,6 +83,12 @@ static void begin(struct khandlers *h, struct krequest *r, struct restore_topic_
     if (take_settings(h, q, c, &why)) {
         (void)kplacement_assign(h->admin, c, q->partitions, q->replication_factor);
         krestores_add(h->restores, c, q->accepts_holes);
+        kaudit_change(r, KEVENT_topic_restored, "topic", q->topic,
+                      "begins to restore topic %s (id %s) from the bucket",
+                      kaudit_text(r, q->topic), kaudit_topic_id(r, q->topic_id.bytes));
+        kaudit_whole(
+            r, NULL,
+            KAUDIT_FMT(r, "partitions=%d, replicas=%d", q->partitions, q->replication_factor));
     } else {
         refuse(r, to, KERR_INVALID_CONFIG,
                arena_fmt(&r->mem, "The settings are not valid: %.*s.", SLICE_ARG(buf_slice(&why))));

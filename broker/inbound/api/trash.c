@@ -181,7 +181,6 @@ void kserve_purge_trash(struct khandlers *h, struct krequest *r)
         krequest_respond(r, &(struct purge_trash_response){.error_code = error});
         return;
     }
-    krequest_log_topic(r, "purges the deleted", q->topic, q->topic_id.bytes);
     kreaper_purge(h->replicas->remote, q->topic, &q->topic_id);
     begin_visit(r, &kmsg_purge_trash_response, (struct ktrash_task){.run = purge, .done = respond});
 }

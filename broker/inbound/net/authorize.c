@@ -4,14 +4,10 @@
 // fields. So a handler cannot forget a check.
 #include "broker/inbound/net/authorize.h"
 
-#include "base/hash.h"
-#include "base/log_rate.h"
 #include "broker/config/remote.h"
 #include "broker/inbound/net/envelope.h"
 #include "broker/inbound/net/net.h"
-#include "broker/metadata/metadata.h"
-
-enum { NAME_LOGGED_MAX = 500 }; // so that a long name does not push the address out of the line
+#include "broker/metadata/rules.h"
 
 // The items of one list that one rule has removed from a request with the same error.
 struct kdenied {
@@ -63,29 +59,29 @@ bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operatio
     return krequest_may(r, KACL_CLUSTER, KACL_CLUSTER_NAME, operation);
 }
 
-static void log_denial(struct krequest *r, int8_t type, struct slice name, int8_t operation)
+// The client id is no proof. But whoever has ClusterAction is trusted like a node.
+bool kconn_is_of_node(const struct kconn *c, struct slice client_id)
 {
-    enum { LOGGED_MAX = 10 }; // denials of one request
-    if (r->denials == LOGGED_MAX) {
-        return;
+    struct kprincipal who = {c->login.user ? c->login.user : "ANONYMOUS", c->ip, c->serial};
+    return c->listener == c->net->set->inter && slice_has_prefix(client_id, SLICE_LIT("broker")) &&
+           kauthorize(c->net->auth, who, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+}
+
+static bool may_or_log(struct krequest *r, int8_t type, struct slice name, int8_t operation)
+{
+    bool may = krequest_may(r, (enum kacl_resource)type, name, (enum kacl_operation)operation);
+    if (!may) {
+        kaccess_log_denied(r, type, name, operation);
     }
-    r->denials++;
-    struct kprincipal who = krequest_principal(r);
-    uint64_t subject = hash_bytes((uint64_t)r->head.key << 8 | (uint8_t)type, slice_str(who.user));
-    log_some(&r->net->env->log, LOG_INFO, LOG_MANY,
-             hash_bytes(hash_bytes(subject, slice_str(who.host)), name),
-             "User:%s is denied %s, which needs %s on %s %.*s (from %s)", who.user, r->api->name,
-             kacl_operation_name(operation), kacl_resource_name(type),
-             SLICE_ARG(slice_head(name, name.n < NAME_LOGGED_MAX ? name.n : NAME_LOGGED_MAX)),
-             who.host);
+    return may;
 }
 
 bool krequest_authorize(struct krequest *r, enum kacl_resource type, struct slice name,
                         enum kacl_operation operation)
 {
-    bool may = krequest_may(r, type, name, operation);
-    if (!may) {
-        log_denial(r, (int8_t)type, name, (int8_t)operation);
+    bool may = may_or_log(r, (int8_t)type, name, (int8_t)operation);
+    if (may && kaccess_log_is_on(r->net)) {
+        kaccess_log_allowed(r, (int8_t)type, name, (int8_t)operation);
     }
     return may;
 }
@@ -321,24 +317,32 @@ static bool deletes_nothing(const struct krequest *r, struct slice name)
            krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE);
 }
 
-static bool may_item(struct krequest *r, const struct kaccess_rule *rule,
-                     const struct kmsg_field *list, const uint8_t *item, int16_t *error)
+// Returns the type of the resource that a rule protects in an item.
+static int8_t resource_of(const struct krequest *r, const struct kaccess_rule *rule,
+                          const struct kmsg_field *list, const uint8_t *item, struct slice *name)
 {
-    struct slice name = name_of(r, list, item);
     int8_t resource = rule->resource;
     if (rule->kind == KRULE_CONFIGS) {
         int8_t type = (int8_t)item[kmsg_field(list->type, "resource_type")->at];
         resource = type == KCONFIG_OF_TOPIC   ? KACL_TOPIC
                    : type == KCONFIG_OF_GROUP ? KACL_GROUP
                                               : KACL_CLUSTER;
-        name = resource == KACL_CLUSTER ? KACL_CLUSTER_NAME : name;
     }
+    *name = resource == KACL_CLUSTER ? KACL_CLUSTER_NAME : name_of(r, list, item);
+    return resource;
+}
+
+static bool may_item(struct krequest *r, const struct kaccess_rule *rule,
+                     const struct kmsg_field *list, const uint8_t *item, int16_t *error)
+{
+    struct slice name;
+    int8_t resource = resource_of(r, rule, list, item, &name);
     if (!name.p ||
         krequest_may(r, (enum kacl_resource)resource, name, (enum kacl_operation)rule->operation)) {
         return true; // an unknown id names nothing that could be protected
     }
     *error = deletes_nothing(r, name) ? KERR_UNKNOWN_TOPIC_OR_PARTITION : error_of(resource);
-    log_denial(r, resource, name, rule->operation);
+    kaccess_log_denied(r, resource, name, rule->operation);
     return false;
 }
 
@@ -399,14 +403,29 @@ static void remove_denied(struct krequest *r, const struct kaccess_rule *rule, v
     *n = kept;
 }
 
+static bool is_for_items(const struct kaccess_rule *rule)
+{
+    return rule->kind == KRULE_EACH || rule->kind == KRULE_ALL || rule->kind == KRULE_CONFIGS;
+}
+
+// What another rule protects. Null: nothing, as in a request without a transaction.
+static struct slice subject_of(const struct krequest *r, const struct kaccess_rule *rule)
+{
+    if (rule->kind != KRULE_GROUP && rule->kind != KRULE_TXN) {
+        return rule->kind == KRULE_OPEN ? SLICE_NULL : KACL_CLUSTER_NAME;
+    }
+    const struct kmsg_struct *type = kapi_request_form(r->api, r->head.version).type;
+    const struct kmsg_field *f =
+        kmsg_field(type, rule->kind == KRULE_GROUP ? "group_id" : "transactional_id");
+    f = f ? f : kmsg_field(type, "v3_and_below_transactional_id");
+    struct slice name = *(const struct slice *)(const void *)((const uint8_t *)r->msg + f->at);
+    return name.p || rule->kind == KRULE_TXN ? name : SLICE_LIT("");
+}
+
 // Returns false if the request has been refused as a whole.
 static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
 {
-    struct slice name = KACL_CLUSTER_NAME;
-    if (rule->kind == KRULE_OPEN) {
-        return true;
-    }
-    if (rule->kind == KRULE_EACH || rule->kind == KRULE_ALL || rule->kind == KRULE_CONFIGS) {
+    if (is_for_items(rule)) {
         remove_denied(r, rule, may_item, SLICE_NULL);
         if (r->denied && rule->kind == KRULE_ALL) {
             refuse_all(r, rule, KERR_OPERATION_NOT_ATTEMPTED);
@@ -414,18 +433,8 @@ static bool apply_rule(struct krequest *r, const struct kaccess_rule *rule)
         }
         return true;
     }
-    if (rule->kind == KRULE_GROUP || rule->kind == KRULE_TXN) {
-        const struct kmsg_struct *type = kapi_request_form(r->api, r->head.version).type;
-        const struct kmsg_field *f =
-            kmsg_field(type, rule->kind == KRULE_GROUP ? "group_id" : "transactional_id");
-        f = f ? f : kmsg_field(type, "v3_and_below_transactional_id");
-        name = *(const struct slice *)(const void *)((const uint8_t *)r->msg + f->at);
-        if (rule->kind == KRULE_TXN && !name.p) {
-            return true; // there is no transaction
-        }
-    }
-    if (krequest_authorize(r, (enum kacl_resource)rule->resource, name,
-                           (enum kacl_operation)rule->operation)) {
+    struct slice name = subject_of(r, rule);
+    if (!name.p || may_or_log(r, rule->resource, name, rule->operation)) {
         return true;
     }
     refuse_all(r, rule, error_of(rule->resource));
@@ -437,7 +446,7 @@ static bool apply_rules(struct krequest *r)
     const struct kaccess_rule *rule = r->route->rules;
     enum kaccess access = r->route->precheck ? r->route->precheck(r) : KACCESS_BY_RULES;
     if (access == KACCESS_DENIED) {
-        log_denial(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+        kaccess_log_denied(r, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
         refuse_all(r, rule, KERR_CLUSTER_AUTHORIZATION_FAILED);
         return false;
     }
@@ -462,6 +471,33 @@ static void protect_list(struct krequest *r)
     }
 }
 
+static bool log_item(struct krequest *r, const struct kaccess_rule *rule,
+                     const struct kmsg_field *list, const uint8_t *item, int16_t *error)
+{
+    struct slice name;
+    int8_t resource = resource_of(r, rule, list, item, &name);
+    if (name.p) {
+        kaccess_log_allowed(r, resource, name, rule->operation);
+    }
+    *error = KERR_NONE;
+    return true;
+}
+
+// Logs what is left of a request, also for a super user. Kafka's controllers decide by themselves.
+static void log_allowed(struct krequest *r)
+{
+    if (r->route->kind == KROUTE_FORWARD && krules_of(r->net->meta)->forwards_admin) {
+        return;
+    }
+    for (const struct kaccess_rule *rule = r->route->rules; rule->kind; rule++) {
+        if (is_for_items(rule)) {
+            remove_denied(r, rule, log_item, SLICE_NULL);
+        } else if (subject_of(r, rule).p) {
+            kaccess_log_allowed(r, rule->resource, subject_of(r, rule), rule->operation);
+        }
+    }
+}
+
 bool kauthorize_request(struct krequest *r)
 {
     if (r->is_unsupported) {
@@ -470,6 +506,12 @@ bool kauthorize_request(struct krequest *r)
     bool may = kauthorizer_allows_all(r->net->auth, krequest_principal(r)) || apply_rules(r);
     if (may && r->net->set->remote_enabled) {
         protect_list(r);
+    }
+    if (may && kaccess_log_is_on(r->net)) {
+        log_allowed(r);
+    }
+    if (may) {
+        kaudit_begin(r);
     }
     return may;
 }

@@ -2,6 +2,7 @@
 //
 // Authorization of requests. Before a handler runs, kauthorize_request() applies the rules of the
 // route and removes the denied items from the request. kauthorize_response() adds their errors.
+// The audit (audit.h) begins with what is left.
 //
 // A route's `precheck` runs before the rules. It may grant the request, or deny it with
 // CLUSTER_AUTHORIZATION_FAILED. Its `filter` runs on every response. Neither runs for a super user
@@ -13,6 +14,7 @@
 #include "broker/metadata/acl.h"
 
 struct kaccess_rule;
+struct kconn;
 struct krequest;
 
 // Returns false if the request is denied as a whole. It has its response then.
@@ -31,11 +33,12 @@ enum {
 
 const char *krequest_user(const struct krequest *r);
 struct kprincipal krequest_principal(const struct krequest *r);
+bool kconn_is_of_node(const struct kconn *c, struct slice client_id); // of another broker
 // These two are silent. They are for lists that are filtered, and for rights that are optional.
 bool krequest_may(const struct krequest *r, enum kacl_resource type, struct slice name,
                   enum kacl_operation operation);
 bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operation);
-// The same for a resource that the client has named. A denial is logged.
+// The same for a resource that the client has named. The decision is logged.
 bool krequest_authorize(struct krequest *r, enum kacl_resource type, struct slice name,
                         enum kacl_operation operation);
 bool krequest_authorize_cluster(struct krequest *r, enum kacl_operation operation);

@@ -58,6 +58,7 @@ struct kconn {
     bool paused, closing;
     bool is_closed;         // env has closed the socket, and only Produce requests remain
     bool of_transactions;   // a transactional producer uses it for its coordinator
+    bool has_committed;     // it has committed offsets from outside of a group
     bool is_greedy;         // the last turn took longer than its share
     struct kconn_list *due; // the list in which the connection waits for its turn, or NULL
     TAILQ_ENTRY(kconn) due_link;

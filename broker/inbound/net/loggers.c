@@ -4,12 +4,22 @@
 #include "broker/inbound/net/authorize.h"
 #include "broker/inbound/net/net.h"
 
-const char *const klogger_names[KLOGGERS] = {"kafka.request.logger", "root"};
+const char *const klogger_names[KLOGGERS] = {"kafka.authorizer.logger", "kafka.request.logger",
+                                             "root"};
 const char *const klevel_names[KLEVELS] = {"", "FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"};
+
+void kloggers_fini(struct knet *net)
+{
+    kaudits_flush(net);
+    kaccess_log_fini(&net->loggers.access);
+}
 
 enum klevel kloggers_get(const struct kloggers *all, enum klogger logger)
 {
     enum klevel root = all->levels[KLOGGER_ROOT] ? all->levels[KLOGGER_ROOT] : KLEVEL_INFO;
+    if (logger == KLOGGER_AUTHORIZER && root > KLEVEL_INFO) {
+        root = KLEVEL_INFO; // as in Kafka's log4j2.yaml
+    }
     return all->levels[logger] ? all->levels[logger] : root;
 }
 
@@ -24,13 +34,8 @@ void kloggers_set(struct knet *net, enum klogger logger, enum klevel level)
     static const enum log_level own[KLEVELS] = {
         [KLEVEL_FATAL] = LOG_ERROR, [KLEVEL_ERROR] = LOG_ERROR, [KLEVEL_WARN] = LOG_WARN,
         [KLEVEL_INFO] = LOG_INFO,   [KLEVEL_DEBUG] = LOG_DEBUG, [KLEVEL_TRACE] = LOG_DEBUG};
-    struct logger log = unfiltered(net->env);
-    if (net->loggers.levels[logger] == level) {
-        return;
-    }
     net->loggers.levels[logger] = level;
     level = kloggers_get(&net->loggers, logger);
-    log_info(&log, "the log level of %s is %s", klogger_names[logger], klevel_names[level]);
     if (logger == KLOGGER_ROOT) {
         __atomic_store_n(&net->env->log.level, own[level], __ATOMIC_RELAXED); // other threads log
     }

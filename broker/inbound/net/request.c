@@ -91,6 +91,7 @@ void krequest_free(struct krequest **rp)
     kreceiver_recycle(&r->net->receiver, &r->frame);
     kmemory_release(r);
     ksplit_free(r);
+    kaudit_free(&r->audit);
     give_spare(r);
     mem_free(r);
     *rp = NULL;
@@ -245,6 +246,9 @@ void krequest_respond(struct krequest *r, const void *response)
 {
     void *writable = (void *)(uintptr_t)response; // for authorization and throttle_time_ms
     r->cancel = NULL;
+    if (r->audit) {
+        kaudit_end(r, response);
+    }
     if (!r->conn || r->conn->closing) {
         complete(r);
         return;

@@ -47,13 +47,14 @@ struct krequest {
     size_t *gaps;               // for each range, how many bytes of `out` precede it
     int32_t senders;            // send.c and the loans to env
     struct arena mem;
-    void *msg;              // the request's struct of kmsg.h; NULL until it is decoded
-    bool is_unsupported;    // ApiVersions in an unknown version; msg is NULL then
-    bool holds_next;        // Produce: the connection's next request must not begin yet
-    bool exceeds_mutations; // the response is throttled by controller_mutation_rate
-    int32_t throttle_ms;    // the least for the response, as Kafka's controller demands
-    int32_t denials;        // that have been logged
-    struct kdenied *denied; // the unauthorized elements, which the handler does not see
+    void *msg;                // the request's struct of kmsg.h; NULL until it is decoded
+    bool is_unsupported;      // ApiVersions in an unknown version; msg is NULL then
+    bool holds_next;          // Produce: the connection's next request must not begin yet
+    bool exceeds_mutations;   // the response is throttled by controller_mutation_rate
+    int32_t throttle_ms;      // the least for the response, as Kafka's controller demands
+    int32_t denials, allowed; // decisions that have been logged
+    struct kdenied *denied;   // the unauthorized elements, which the handler does not see
+    struct kaudit *audit;     // what the request asks to change, or NULL
     // Set by a handler that waits. `cancel` is called if the connection closes first.
     void (*cancel)(struct krequest *r);
     void *operation;

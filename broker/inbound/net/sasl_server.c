@@ -11,6 +11,7 @@
 #include "base/slice_text.h"
 #include "broker/config/jaas.h"
 #include "broker/config/principal_rules.h"
+#include "broker/inbound/net/authorize.h"
 #include "broker/inbound/net/net.h"
 #include "broker/limits.h"
 
@@ -52,12 +53,111 @@ bool klogin_is_complete(const struct kconn *c)
 
 static void log_refusal(const struct kconn *c, const char *what)
 {
-    log_some(&c->net->env->log, LOG_WARN, LOG_MANY, hash_bytes(0, slice_of(c->peer.ip, 16)),
-             "refused %s on listener %s: %s", c->ip, listener_of(c)->name, what);
+    struct arena mem = {0};
+    struct slice user = c->login.claimed_user.n ? c->login.claimed_user : slice_str(c->login.user);
+    struct kevent e = {.kind = KEVENT_login_failed,
+                       .address = slice_str(c->ip),
+                       .object_type = SLICE_LIT("listener"),
+                       .object = slice_str(listener_of(c)->name)};
+    e.principal = user.n ? slice_str(arena_fmt(&mem, "User:%.*s", SLICE_ARG(user))) : SLICE_NULL;
+    kevent_report_some(c->net->loop, hash_bytes(0, slice_of(c->peer.ip, 16)), e,
+                       "refused %s on listener %s: %s", c->ip, listener_of(c)->name, what);
+    arena_fini(&mem);
 }
 
-bool klogin_allows(const struct kconn *c, const struct krequest *r)
+// ---- deleted users
+
+static bool uses_scram(const struct kconn *c)
 {
+    return listener_of(c)->sasl.is_on &&
+           (c->login.mechanism == KSASL_SCRAM_SHA_256 || c->login.mechanism == KSASL_SCRAM_SHA_512);
+}
+
+static bool has_password(const struct kentity *user)
+{
+    return kentity_value(user, ksasl_name(KSASL_SCRAM_SHA_256)).p ||
+           kentity_value(user, ksasl_name(KSASL_SCRAM_SHA_512)).p;
+}
+
+static void log_revocation(const struct kconn *c, struct slice user)
+{
+    kevent_report_some(c->net->loop, 0,
+                       (struct kevent){.kind = KEVENT_login_revoked,
+                                       .address = slice_str(c->ip),
+                                       .object_type = SLICE_LIT("user"),
+                                       .object = user},
+                       "closed the connection of %s on listener %s: user %.*s is deleted", c->ip,
+                       listener_of(c)->name, SLICE_ARG(user));
+}
+
+// A request that has begun gets its response, because it may be this very deletion. The
+// connections between brokers stay, so that an operator can undo the deletion of their user.
+static void revoke(struct kconn *c, struct slice user)
+{
+    struct klogin *a = &c->login;
+    struct slice own = a->user ? slice_str(a->user) : a->claimed_user;
+    if (!uses_scram(c) || c->closing || a->is_of_node || a->is_revoked || !own.p ||
+        !slice_eq(own, user)) {
+        return;
+    }
+    a->is_revoked = true;
+    log_revocation(c, user);
+    if (!c->queued && !c->unsent) {
+        kconn_close(c);
+    }
+}
+
+void klogins_on_metadata(struct knet *net, const struct kmetadata_delta *d)
+{
+    static const struct slice folder = SLICE_LIT("users/");
+    const struct kentity *was = d->removed_entity;
+    if (!was || !slice_has_prefix(was->name.name, folder) || !has_password(was) ||
+        has_password(d->entity)) {
+        return;
+    }
+    struct arena mem = {0};
+    struct slice user = kentity_decode(slice_skip(was->name.name, folder.n), &mem);
+    for (size_t i = 0; i < net->at_cap; i++) {
+        if (net->at[i]) {
+            revoke(net->at[i], user);
+        }
+    }
+    arena_fini(&mem);
+}
+
+// A controller's listener gets no updates of the metadata, so it looks before each request.
+static bool is_deleted_at_controller(const struct kconn *c, struct slice user)
+{
+    struct arena mem = {0};
+    bool exists = kauth_credential(c->net->auth, user, ksasl_name(KSASL_SCRAM_SHA_256), &mem).p ||
+                  kauth_credential(c->net->auth, user, ksasl_name(KSASL_SCRAM_SHA_512), &mem).p;
+    arena_fini(&mem);
+    return !exists;
+}
+
+static bool is_revoked(struct kconn *c, const struct krequest *r)
+{
+    struct klogin *a = &c->login;
+    if (!a->user || !uses_scram(c)) {
+        return a->is_revoked;
+    }
+    if (!c->net->set->is_quorum) {
+        a->is_of_node = a->is_of_node || (!a->is_revoked && kconn_is_of_node(c, r->head.client));
+    } else if (r->head.key != KAPI_hello && !a->is_revoked &&
+               is_deleted_at_controller(c, slice_str(a->user))) {
+        a->is_revoked = true;
+        log_revocation(c, slice_str(a->user));
+    }
+    return a->is_revoked;
+}
+
+// ---- requests
+
+bool klogin_allows(struct kconn *c, const struct krequest *r)
+{
+    if (is_revoked(c, r)) {
+        return false;
+    }
     int16_t key = r->head.key;
     bool is_expired = c->login.until.ns && mono_diff_ms(c->net->env->now, c->login.until) >= 0;
     bool needs_no_login =

@@ -8,12 +8,15 @@
 //                           '--------------------SaslHandshake--------------------'
 //
 // With connections.max.reauth.ms, and before its token expires, a client has to authenticate again
-// as the same user, and with the same mechanism.
+// as the same user, and with the same mechanism. A SCRAM login ends when its user loses her last
+// password, but not when the password changes.
 #pragma once
 
 #include "broker/auth/auth.h"
 #include "broker/auth/scram.h"
 #include "broker/inbound/net/request.h"
+
+struct kmetadata_delta;
 
 enum klogin_state { KLOGIN_NEW, KLOGIN_AUTHENTICATING, KLOGIN_COMPLETE, KLOGIN_FAILED };
 
@@ -23,6 +26,8 @@ struct klogin {
     bool raw;                  // tokens have no request header, after version 0 of SaslHandshake
     char *user;                // by SASL or by the certificate; NULL: unknown
     struct mono until;         // the deadline to authenticate again; 0 ns: none
+    bool is_revoked;           // SCRAM: its user has been deleted
+    bool is_of_node;           // SCRAM: another broker has used it
     bool proving;              // SCRAM: the server has sent its challenge
     struct slice claimed_user; // in `mem`
     struct arena mem;
@@ -41,12 +46,13 @@ struct klogin {
 
 void klogin_on_closed(struct kconn *c); // after its requests have left the queue
 void klogin_fini(struct klogin *a);
+void klogins_on_metadata(struct knet *net, const struct kmetadata_delta *d);
 // Takes the user from the certificate of a new client. The connection may be closed.
 void klogin_on_certificate(struct kconn *c, struct slice subject);
 // Whether the client has authenticated, or need not do so.
 bool klogin_is_complete(const struct kconn *c);
 // Whether the client may send this request now. If not, it logs why, and the caller closes.
-bool klogin_allows(const struct kconn *c, const struct krequest *r);
+bool klogin_allows(struct kconn *c, const struct krequest *r);
 // Handles a raw token, which may close the connection. Returns false if the frame is a request.
 bool klogin_take_raw(struct kconn *c, struct slice frame);
 // Takes the token of a SaslAuthenticate request, which must be in `waiting`, and responds to it.

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include <stdio.h>
+
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
@@ -22,7 +24,8 @@ struct creation {
     bool is_created; // the cluster has the topic; its logs are being opened
     struct slice topic;
     int32_t replicas_here;
-    uint8_t text[]; // of `name`, and then of `topic`
+    struct slice principal, address; // of the client; null: the broker needs the topic
+    uint8_t text[];                  // of the slices
 };
 
 static void forget(struct kauto_create *a, struct creation *c)
@@ -107,11 +110,27 @@ int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
     return collides(admin, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
 }
 
+static void report(const struct creation *c, bool is_sure)
+{
+    struct slice who = c->principal.p ? c->principal : SLICE_LIT("a broker");
+    kevent_report(c->admin->loop,
+                  (struct kevent){.kind = KEVENT_topic_created,
+                                  .principal = c->principal,
+                                  .address = c->address,
+                                  .object_type = SLICE_LIT("topic"),
+                                  .object = c->topic},
+                  "%s%.*s creates topic %.*s by using it", is_sure ? "" : KEVENT_TIMED_OUT,
+                  SLICE_ARG(who), SLICE_ARG(c->topic));
+}
+
 static void end_creation(struct creation *c, int16_t error, struct slice text)
 {
     struct kadmin *admin = c->admin;
     kadmin_recheck(admin);
     c->is_created = !error;
+    if (!error || (error == KERR_REQUEST_TIMED_OUT && c->principal.p)) {
+        report(c, !error);
+    }
     if (error && error != KERR_TOPIC_ALREADY_EXISTS && !kloop_is_stopping(admin->loop)) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
                  SLICE_ARG(c->topic), SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
@@ -164,15 +183,15 @@ static struct kcreation_batch *batch_new(struct kadmin *admin, struct ksender by
     b->admin = admin;
     b->request.topics = kmsg_make(&b->mem, &kmsg_create_topics_request_topic, BATCH_TOPICS);
     b->request.timeout_ms = FORWARD_MS;
-    b->forward = (struct kforward){
-        .key = KAPI_create_topics,
-        .version = CREATE_VERSION,
-        .request = &b->request,
-        .sender = {arena_copy(&b->mem, by.user), arena_copy(&b->mem, by.client_id), by.address},
-        .timeout_ms = FORWARD_MS,
-        .mem = &b->mem,
-        .done = on_forwarded,
-        .owner = b};
+    b->forward = (struct kforward){.key = KAPI_create_topics,
+                                   .version = CREATE_VERSION,
+                                   .request = &b->request,
+                                   .sender = {arena_copy(&b->mem, by.user),
+                                              arena_copy(&b->mem, by.client_id), by.address, NULL},
+                                   .timeout_ms = FORWARD_MS,
+                                   .mem = &b->mem,
+                                   .done = on_forwarded,
+                                   .owner = b};
     return b;
 }
 
@@ -216,6 +235,22 @@ static void forward(struct kadmin *admin, const struct kcluster_topic *t, struct
 
 // ---- creation
 
+static struct creation *creation_new(struct kadmin *admin, struct slice name, struct ksender by)
+{
+    size_t room = by.user.p ? sizeof("User:") + by.user.n + strlen(by.ip) : 0;
+    struct creation *c = mem_zalloc(sizeof(*c) + 2 * name.n + room);
+    c->admin = admin;
+    c->name.name = ktopic_name_fold(name, c->text);
+    c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
+    if (by.user.p) {
+        char *text = (char *)c->text + 2 * name.n;
+        snprintf(text, room, "%sUser:%.*s", by.ip, SLICE_ARG(by.user));
+        c->address = slice_of(text, strlen(by.ip));
+        c->principal = slice_str(text + c->address.n);
+    }
+    return c;
+}
+
 static bool create(struct kadmin *admin, struct slice name, const struct kcluster_setting *settings,
                    int32_t settings_n, struct ksender by)
 {
@@ -233,10 +268,7 @@ static bool create(struct kadmin *admin, struct slice name, const struct kcluste
         change->topic.settings = memcpy(arena_alloc(&change->mem, size), settings, size);
         change->topic.settings_n = settings_n;
     }
-    struct creation *c = mem_zalloc(sizeof(*c) + 2 * name.n);
-    c->admin = admin;
-    c->name.name = ktopic_name_fold(name, c->text);
-    c->topic = slice_of(memcpy(c->text + name.n, name.p, name.n), name.n);
+    struct creation *c = creation_new(admin, name, by);
     knames_put(&a->creations, &c->name);
     if (krules_of(admin->meta)->forwards_admin) {
         a->replicas_here += c->replicas_here = (int32_t)share_of(admin, s);

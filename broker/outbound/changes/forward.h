@@ -17,6 +17,7 @@ enum { KFORWARD_SLOTS = 4 };
 struct ksender {
     struct slice user, client_id; // The user is null for this broker itself.
     struct net_addr address;
+    const char *ip; // the same as text; only for a topic that is created automatically
 };
 
 struct kforward {

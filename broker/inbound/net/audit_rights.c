@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The audit of requests that change ACLs, users and quotas.
+#include "broker/inbound/net/audit.h"
+#include "broker/metadata/acl.h"
+#include "broker/metadata/metadata.h"
+
+// ---- ACLs
+
+static const char *text_or_any(struct krequest *r, struct slice text)
+{
+    return text.p ? kaudit_text(r, text) : "any";
+}
+
+// The numbers have not been checked, and those of a filter may stand for any.
+static const char *begin_acl(struct krequest *r, enum kevent_kind kind, const char *does,
+                             struct kacl_target t, struct kacl a)
+{
+    const char *type = t.type > KACL_ANY ? kacl_resource_name(t.type) : NULL;
+    const char *pattern = t.pattern == KACL_LITERAL    ? "literal"
+                          : t.pattern == KACL_PREFIXED ? "prefixed"
+                                                       : "any";
+    const char *object =
+        KAUDIT_FMT(r, "%s/%s/%s", pattern, type ? type : "any", text_or_any(r, t.name));
+    kaudit_change(r, kind, "acl", slice_str(object), "%s %s", does, object);
+    bool is_operation = a.operation >= KACL_ALL && a.operation < KACL_OPERATIONS;
+    return KAUDIT_FMT(r, "%s %s for %s from %s",
+                      a.permission == KACL_ALLOW  ? "Allow"
+                      : a.permission == KACL_DENY ? "Deny"
+                                                  : "any",
+                      is_operation ? kacl_operation_name(a.operation) : "any",
+                      text_or_any(r, a.principal), text_or_any(r, a.host));
+}
+
+void kaudit_create_acls(struct krequest *r, const struct create_acls_request *q)
+{
+    for (int32_t i = 0; i < q->creations_n; i++) {
+        const struct create_acls_request_creation *c = &q->creations[i];
+        const char *acl = begin_acl(
+            r, KEVENT_acl_created, "creates an ACL on",
+            (struct kacl_target){c->resource_type, c->resource_pattern_type, c->resource_name},
+            (struct kacl){c->principal, c->host, c->operation, c->permission_type});
+        kaudit_item(r, SLICE_NULL, i, NULL, acl);
+    }
+}
+
+static void note_deleted_acl(struct krequest *r,
+                             const struct delete_acls_response_filter_result_matching_acl *m,
+                             int32_t number)
+{
+    const char *acl =
+        begin_acl(r, KEVENT_acl_deleted, "deletes an ACL on",
+                  (struct kacl_target){m->resource_type, m->pattern_type, m->resource_name},
+                  (struct kacl){m->principal, m->host, m->operation, m->permission_type});
+    kaudit_item(r, SLICE_NULL, number, acl, NULL);
+    kaudit_result(r, SLICE_NULL, number, m->error_code);
+}
+
+void kaudit_after_delete_acls(struct krequest *r, const struct delete_acls_request *q,
+                              const struct delete_acls_response *a)
+{
+    int32_t number = q->filters_n; // the lower ones are those of the filters
+    for (int32_t i = 0; i < a->filter_results_n && i < q->filters_n; i++) {
+        const struct delete_acls_response_filter_result *result = &a->filter_results[i];
+        const struct delete_acls_request_filter *f = &q->filters[i];
+        for (int32_t k = 0; k < result->matching_acls_n; k++) {
+            note_deleted_acl(r, &result->matching_acls[k], number++);
+        }
+        if (result->error_code == KERR_REQUEST_TIMED_OUT) {
+            const char *acl =
+                begin_acl(r, KEVENT_acl_deleted, "deletes the ACLs on",
+                          (struct kacl_target){f->resource_type_filter, f->pattern_type_filter,
+                                               f->resource_name_filter},
+                          (struct kacl){f->principal_filter, f->host_filter, f->operation,
+                                        f->permission_type});
+            kaudit_item(r, SLICE_NULL, i, acl, NULL);
+        }
+    }
+}
+
+// ---- users
+
+static const struct kentity *entity_at(const struct krequest *r, struct slice path)
+{
+    return kentities_get(&kaudit_metadata(r)->entities, path);
+}
+
+static const char *mechanism_of(int8_t number)
+{
+    return number == 1 ? "SCRAM-SHA-256" : "SCRAM-SHA-512";
+}
+
+void kaudit_alter_user_scram_credentials(struct krequest *r,
+                                         const struct alter_user_scram_credentials_request *q)
+{
+    for (int32_t i = 0; i < q->deletions_n; i++) {
+        struct slice user = q->deletions[i].name;
+        kaudit_change(r, KEVENT_user_deleted, "user", user, "deletes a password of user %s",
+                      kaudit_text(r, user));
+        kaudit_item(r, user, KAUDIT_NONE, mechanism_of(q->deletions[i].mechanism), NULL);
+    }
+    for (int32_t i = 0; i < q->upsertions_n; i++) {
+        struct slice user = q->upsertions[i].name;
+        const char *mechanism = mechanism_of(q->upsertions[i].mechanism);
+        bool had = kentity_value(entity_at(r, kentity_path(&user, NULL, &r->mem)), mechanism).p;
+        kaudit_change(r, KEVENT_user_changed, "user", user, "%s password of user %s",
+                      had ? "changes the" : "creates a", kaudit_text(r, user));
+        kaudit_item(r, user, KAUDIT_NONE, had ? mechanism : NULL,
+                    KAUDIT_FMT(r, "%s, iterations=%d", mechanism, q->upsertions[i].iterations));
+    }
+}
+
+// ---- quotas
+
+// Whose quota it is. NULL: the entity has no such part. A null name stands for the default.
+struct whose {
+    const struct slice *user, *client, *ip;
+};
+
+static void add_part(struct whose *w, struct slice type, const struct slice *name)
+{
+    *(slice_eq_str(type, "user") ? &w->user
+      : slice_eq_str(type, "ip") ? &w->ip
+                                 : &w->client) = name;
+}
+
+static struct slice path_of(struct krequest *r, struct whose w)
+{
+    return w.ip ? slice_str(
+                      arena_fmt(&r->mem, "ips/%.*s", SLICE_ARG(kentity_encode(*w.ip, &r->mem))))
+                : kentity_path(w.user, w.client, &r->mem);
+}
+
+void kaudit_alter_client_quotas(struct krequest *r, const struct alter_client_quotas_request *q)
+{
+    for (int32_t i = 0; i < q->entries_n; i++) {
+        const struct alter_client_quotas_request_entry *e = &q->entries[i];
+        struct whose w = {0};
+        for (int32_t k = 0; k < e->entity_n; k++) {
+            add_part(&w, e->entity[k].entity_type, &e->entity[k].entity_name);
+        }
+        struct slice path = path_of(r, w);
+        const struct kentity *stored = entity_at(r, path);
+        kaudit_change(r, KEVENT_quota_changed, "quota", path, "changes the quota of %s",
+                      kaudit_text(r, path));
+        for (int32_t k = 0; k < e->ops_n; k++) {
+            const char *key = kaudit_text(r, e->ops[k].key);
+            // The entity of a user also has her credentials.
+            bool is_quota = strncmp(key, "SCRAM", 5) != 0;
+            struct slice was = is_quota ? kentity_value(stored, key) : SLICE_NULL;
+            kaudit_item(r, path, KAUDIT_NONE,
+                        was.p ? KAUDIT_FMT(r, "%s=%s", key, kaudit_text(r, was))
+                              : KAUDIT_FMT(r, "%s unset", key),
+                        e->ops[k].remove ? KAUDIT_FMT(r, "%s unset", key)
+                                         : KAUDIT_FMT(r, "%s=%.15g", key, e->ops[k].value));
+        }
+    }
+}
+
+// Kafka's controllers answer in another order.
+void kaudit_after_alter_client_quotas(struct krequest *r,
+                                      const struct alter_client_quotas_request *q,
+                                      const struct alter_client_quotas_response *a)
+{
+    (void)q;
+    for (int32_t i = 0; i < a->entries_n; i++) {
+        const struct alter_client_quotas_response_entry *e = &a->entries[i];
+        struct whose w = {0};
+        for (int32_t k = 0; k < e->entity_n; k++) {
+            add_part(&w, e->entity[k].entity_type, &e->entity[k].entity_name);
+        }
+        kaudit_result(r, path_of(r, w), KAUDIT_NONE, e->error_code);
+    }
+}

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The audit of changes, the log of access, and the events about brokers and partitions.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "broker/server/parts.h"
+#include "test/support/kbroker_rig.h"
+
+#define ON "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\n"
+
+static int count(const struct krig *r, const char *text)
+{
+    int n = 0;
+    for (struct slice rest = buf_slice(&r->f->log); rest.n; rest = slice_skip(rest, 1)) {
+        n += slice_has_prefix(rest, slice_str(text));
+    }
+    return n;
+}
+
+static void assert_logged(const struct krig *r, const char *text)
+{
+    if (count(r, text) != 1) {
+        fail_msg("not once: %s\n%.*s", text, SLICE_ARG(buf_slice(&r->f->log)));
+    }
+}
+
+static struct krig *without_asks(struct krig *r)
+{
+    while (r->asks_n) {
+        krig_drop_ask(r);
+    }
+    buf_clear(&r->f->log);
+    return r;
+}
+
+// ---- changes
+
+static bool is_among(const char *name, const char *const *prefixes)
+{
+    while (*prefixes && strncmp(name, *prefixes, strlen(*prefixes)) != 0) {
+        prefixes++;
+    }
+    return *prefixes != NULL;
+}
+
+static void test_each_route_is_audited_or_no_administration(void **state)
+{
+    (void)state;
+    static const char *const audited[] = {
+#define BEFORE(name)     #name,
+#define AFTER(name)      #name,
+#define IN_HANDLER(name) #name,
+#include "broker/inbound/net/audit.def"
+        NULL};
+    static const char *const reading[] = {"describe_",
+                                          "list_",
+                                          "read_",
+                                          "fetch",
+                                          "metadata",
+                                          "offset_fetch",
+                                          "offset_for_",
+                                          "find_coordinator",
+                                          "api_versions",
+                                          "sasl_",
+                                          "verify_tier",
+                                          "share_group_describe",
+                                          "consumer_group_describe",
+                                          NULL};
+    static const char *const of_applications[] = {"produce",
+                                                  "join_group",
+                                                  "sync_group",
+                                                  "heartbeat",
+                                                  "init_producer_id",
+                                                  "add_partitions_to_txn",
+                                                  "add_offsets_to_txn",
+                                                  "end_txn",
+                                                  "txn_offset_commit",
+                                                  "share_fetch",
+                                                  "share_acknowledge",
+                                                  "share_group_heartbeat",
+                                                  "consumer_group_heartbeat",
+                                                  NULL};
+    static const char *const of_nodes[] = {"leader_and_isr",
+                                           "stop_replica",
+                                           "update_metadata",
+                                           "controlled_shutdown",
+                                           "allocate_producer_ids",
+                                           "peer_heartbeat",
+                                           "envelope",
+                                           "initialize_share_group_state",
+                                           "write_share_group_state",
+                                           "delete_share_group_state",
+                                           NULL};
+    for (const struct kroute *route = kroutes; route < kroutes + kroutes_n; route++) {
+        const char *name = kapi_find(route->key)->name;
+        bool is_always_refused = strstr(name, "_delegation_token");
+        if (!is_among(name, audited) && !is_among(name, reading) &&
+            !is_among(name, of_applications) && !is_among(name, of_nodes) &&
+            route->key != KAPI_alter_partition && !is_always_refused) {
+            fail_msg("%s needs a row in audit.def, if it changes the cluster", name);
+        }
+    }
+}
+
+static void ask_to_configure(struct krig *r, uint32_t conn, int8_t type, const char *name,
+                             const char *key, const char *value, bool validate_only)
+{
+    struct incremental_alter_configs_request_config c = {slice_str(key), 0, slice_str(value)};
+    struct incremental_alter_configs_request_resource x = {type, slice_str(name), &c, 1};
+    krig_ask(r, conn, KAPI_incremental_alter_configs, 1, 1,
+             &(struct incremental_alter_configs_request){&x, 1, validate_only});
+}
+
+static void test_only_what_may_have_happened_is_reported(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    krig_topic(r, "t", 1);
+    without_asks(r);
+    ask_to_configure(r, krig_connect(r), KCONFIG_OF_TOPIC, "t", "retention.ms", "5", true);
+    ask_to_configure(r, krig_connect(r), KCONFIG_OF_TOPIC, "t", "retention.ms", "x", false);
+    ask_to_configure(r, krig_connect(r), KCONFIG_OF_TOPIC, "t", "retention.ms", "6", false);
+    krig_answer_ask(r, KERR_UNKNOWN_SERVER_ERROR, 0);
+    assert_int_equal(count(r, "[config_changed"), 0);
+    uint32_t c = krig_connect(r);
+    ask_to_configure(r, c, KCONFIG_OF_TOPIC, "t", "retention.ms", "7", false);
+    krig_disconnect(r, c); // which does not hide who it was
+    krig_pass_ms(r, KPENDING_TIMEOUT_MS + 1);
+    assert_logged(r,
+                  " \"User:ANONYMOUS\"] timed out, but may have happened: User:ANONYMOUS changes "
+                  "the settings of topic t: retention.ms=7 (was retention.ms unset)");
+    krig_free(&r);
+}
+
+static void test_a_low_log_level_hides_no_change(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    ask_to_configure(r, krig_connect(r), KCONFIG_OF_LOGGERS, "7", "root", "FATAL", false);
+    assert_logged(r, "changes the log levels of node 7: root=FATAL (was root=INFO)");
+    krig_free(&r);
+}
+
+static void put(void *owner, const struct kevent *e)
+{
+    *(int *)owner += e->kind == KEVENT_config_changed;
+}
+
+static void test_a_large_request_is_written_in_portions(void **state)
+{
+    (void)state;
+    enum { GROUPS = 1000 };
+    struct krig *r = without_asks(krig_new(""));
+    int events = 0;
+    struct kevent_sink timeline = r->b->loop.events;
+    r->b->loop.events = (struct kevent_sink){put, &events};
+    struct incremental_alter_configs_request_config c = {SLICE_LIT("consumer.session.timeout.ms"),
+                                                         0, SLICE_LIT("50000")};
+    struct incremental_alter_configs_request q = {
+        .resources = arena_alloc(&r->mem, GROUPS * sizeof(*q.resources))};
+    for (; q.resources_n < GROUPS; q.resources_n++) {
+        q.resources[q.resources_n] = (struct incremental_alter_configs_request_resource){
+            KCONFIG_OF_GROUP, slice_str(arena_fmt(&r->mem, "g%d", q.resources_n)), &c, 1};
+    }
+    uint32_t conn = krig_connect(r);
+    krig_ask(r, conn, KAPI_incremental_alter_configs, 1, 1, &q);
+    while (r->asks_n) {
+        krig_answer_ask(r, KERR_REQUEST_TIMED_OUT, 0);
+    }
+    assert_true(krig_has_answer(r, conn));
+    assert_in_range(events, 1, GROUPS / 10);
+    for (int i = 0; i < 100; i++) {
+        krig_pass_ms(r, 2);
+    }
+    assert_int_equal(events, GROUPS);
+    assert_logged(r, "of group g999: consumer.session.timeout.ms=50000");
+    r->b->loop.events = timeline;
+    krig_free(&r);
+}
+
+static void test_a_user_cannot_forge_the_head_of_a_line(void **state)
+{
+    (void)state;
+    struct krig *r = without_asks(krig_new(""));
+    kevent_report(&r->b->loop,
+                  (struct kevent){.kind = KEVENT_group_deleted,
+                                  .principal = SLICE_LIT("User:a\\\"] \n\0"),
+                                  .address = SLICE_LIT("::1")},
+                  "g\n[topic_deleted");
+    assert_logged(r, "[group_deleted ::1 \"User:a\\\\\\\"] ??\"] g?[topic_deleted\n");
+    krig_free(&r);
+}
+
+// ---- access
+
+static void produce(struct krig *r, uint32_t conn, const char *topic, int times)
+{
+    for (int i = 0; i < times; i++) {
+        krig_produce(r, conn, topic, "v");
+    }
+}
+
+static void test_access_to_listed_topics_is_logged_once_a_minute(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    krig_topic(r, "pay-1", 1);
+    krig_topic(r, "other", 1);
+    uint32_t c = krig_connect(r);
+    produce(r, c, "pay-1", 1);
+    krig_tell_setting(r, "brokers/<default>", "audit.access.topics", "othe, pay-*");
+    produce(r, c, "other", 1);
+    produce(r, c, "pay-missing", 1);
+    assert_int_equal(count(r, "[access_allowed"), 0);
+    produce(r, c, "pay-1", 3);
+    assert_logged(r, "User:ANONYMOUS is allowed produce, which needs Write on Topic pay-1");
+    krig_pass_ms(r, LOG_RATE_MS);
+    produce(r, c, "pay-1", 3);
+    assert_int_equal(count(r, "[access_allowed"), 2);
+    krig_free(&r);
+}
+
+static void test_the_logger_of_the_authorizer(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(ON);
+    krig_topic(r, "t", 1);
+    krig_topic(r, "u", 1);
+    krig_tell_setting(r, "acls/literal/Topic/t", "User:*", "Allow Write *");
+    uint32_t c = krig_connect(r);
+    kloggers_set(&r->b->net, KLOGGER_ROOT, KLEVEL_DEBUG);
+    produce(r, c, "t", 1);
+    produce(r, c, "u", 3 * LOG_MANY);
+    assert_int_equal(count(r, "[access_allowed"), 0);
+    assert_int_equal(count(r, "[access_denied"), LOG_MANY);
+    buf_clear(&r->f->log);
+    kloggers_set(&r->b->net, KLOGGER_AUTHORIZER, KLEVEL_DEBUG);
+    produce(r, c, "t", 3);
+    produce(r, c, "u", 1);
+    assert_int_equal(count(r, "[access_allowed"), 3);
+    kloggers_set(&r->b->net, KLOGGER_AUTHORIZER, KLEVEL_WARN);
+    produce(r, c, "v", 1);
+    assert_int_equal(count(r, "[access_denied"), 0);
+    krig_free(&r);
+}
+
+// ---- the cluster
+
+// The rig's broker is number 7.
+static void tell_brokers(struct krig *r, int32_t other, bool is_reeve)
+{
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *all = arena_zalloc(&n->mem, 2 * sizeof(*all));
+    kbroker_endpoints(r->b, &n->mem, all);
+    all[0].is_reeve = true;
+    all[1] = (struct kcluster_broker){.id = other, .is_reeve = is_reeve};
+    n->brokers = all;
+    n->brokers_n = other < 0 ? 1 : 2;
+    krig_tell(r, n);
+}
+
+static void tell_isr(struct krig *r, int32_t partitions, int32_t leader, int32_t isr_n)
+{
+    static const int32_t ids[] = {8, 9};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_partition *p = arena_alloc(&n->mem, (size_t)partitions * sizeof(*p));
+    for (int32_t i = 0; i < partitions; i++) {
+        p[i] = (struct kcluster_partition){
+            .leader = leader, .replicas = ids, .replicas_n = 2, .isr = ids, .isr_n = isr_n};
+    }
+    struct kcluster_topic *t = arena_alloc(&n->mem, sizeof(*t));
+    *t = (struct kcluster_topic){
+        .name = SLICE_LIT("t"), .partitions = p, .partitions_n = partitions};
+    n->topic = t;
+    krig_tell(r, n);
+    krig_turn(r);
+}
+
+static void test_one_broker_sums_up_what_happens(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    tell_brokers(r, 1, true);
+    tell_isr(r, 20000, 9, 2);
+    tell_isr(r, 20000, 9, 1);
+    krig_pass_ms(r, 100);
+    assert_int_equal(count(r, "[isr_shrunk"), 0); // broker 1 reports
+    tell_brokers(r, -1, true);
+    assert_logged(r, "[broker_left] broker 1 has left the cluster");
+    tell_brokers(r, 2, false);
+    assert_logged(r, "[broker_joined] broker 2 has joined the cluster");
+    tell_isr(r, 20000, 8, 2);
+    krig_pass_ms(r, 100);
+    assert_logged(r,
+                  "[leaders_changed] broker 8 became the leader of 20000 partitions: t-0, t-1, ");
+    assert_logged(r, "[isr_expanded] broker 9 joined the ISR of 20000 partitions: t-0, ");
+    tell_isr(r, 20000, -1, 1);
+    krig_pass_ms(r, 1000);
+    assert_logged(r, "[leaders_lost] broker 8 left no leader in 20000 partitions");
+    assert_logged(r, "[isr_shrunk] broker 9 left the ISR of 20000 partitions");
+    assert_true(r->f->log.n < 4096);
+    krig_free(&r);
+}
+
+static void test_a_flapping_isr_gets_few_events(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    tell_brokers(r, -1, true);
+    for (int i = 0; i < 600; i++) {
+        tell_isr(r, 1, 8, 1 + i % 2);
+        krig_pass_ms(r, 100);
+    }
+    assert_in_range(count(r, "[isr_shrunk"), 10, 20);
+    krig_free(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_route_is_audited_or_no_administration),
+        cmocka_unit_test(test_only_what_may_have_happened_is_reported),
+        cmocka_unit_test(test_a_low_log_level_hides_no_change),
+        cmocka_unit_test(test_a_large_request_is_written_in_portions),
+        cmocka_unit_test(test_a_user_cannot_forge_the_head_of_a_line),
+        cmocka_unit_test(test_access_to_listed_topics_is_logged_once_a_minute),
+        cmocka_unit_test(test_the_logger_of_the_authorizer),
+        cmocka_unit_test(test_one_broker_sums_up_what_happens),
+        cmocka_unit_test(test_a_flapping_isr_gets_few_events),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
