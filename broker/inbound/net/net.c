@@ -55,6 +55,7 @@ void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
 void knet_fini(struct knet *net)
 {
     must(net->loop->files.connections == 0);
+    kloggers_fini(net);
     kquotas_fini(&net->quotas);
     krequest_spares_trim(&net->spares);
     kreceiver_fini(&net->receiver);
@@ -81,6 +82,7 @@ void knet_on_metadata(struct knet *net, const struct kmetadata_delta *d)
 {
     kquotas_on_entity(net, d->removed_entity, false);
     kquotas_on_entity(net, d->entity, true);
+    klogins_on_metadata(net, d);
     if (d->settings) {
         kadmission_configure(net);
     }
