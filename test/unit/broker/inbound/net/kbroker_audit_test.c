@@ -92,6 +92,7 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                            "controlled_shutdown",
                                            "allocate_producer_ids",
                                            "peer_heartbeat",
+                                           "copy_events",
                                            "envelope",
                                            "initialize_share_group_state",
                                            "write_share_group_state",

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/auth/sasl_client.h"
+#include "broker/wire/message.h"
 #include "test/support/kbroker_rig.h"
 
 #define MODULE "org.apache.kafka.common.security.plain.PlainLoginModule required "
@@ -101,41 +102,75 @@ static void test_plain(void **state)
     krig_free(&r);
 }
 
+// Returns whether the login of carol has succeeded.
+static bool log_in_with_scram(struct krig *r, uint32_t c, const char *password)
+{
+    struct ksasl as = {.own_mechanism = KSASL_SCRAM_SHA_256,
+                       .own = {SLICE_LIT("carol"), slice_str(password)}};
+    struct ksasl_client login = {0};
+    struct buf out = {0}, why = {0};
+    struct fake_conn *is = &r->f->net.conns[c];
+    bool good = true;
+    ksasl_client_begin(&login, &as, SLICE_LIT("nonce"), &out);
+    while (good && out.n) {
+        krig_bytes(r, c, buf_slice(&out));
+        krig_turn(r);
+        buf_clear(&out);
+        struct slice answer = slice_skip(buf_slice(&is->sent), is->read);
+        assert_int_equal(be32_get(answer.p), answer.n - 4);
+        is->read = is->sent.n;
+        good = ksasl_client_step(&login, slice_skip(answer, 4), &out, &why);
+    }
+    assert_int_equal(krig_is_closed(r, c), !good);
+    if (good) {
+        assert_int_equal(login.state, KSASL_CLIENT_DONE);
+        assert_serves(r, c);
+    }
+    ksasl_client_fini(&login);
+    buf_fini(&out);
+    buf_fini(&why);
+    return good;
+}
+
 static void test_scram(void **state)
 {
     (void)state;
-    static const char *const passwords[] = {"pencil", "wrong"};
     struct krig *r = krig_new(SASL);
     tell_user(r, "users/carol");
-    for (size_t i = 0; i < 2; i++) {
-        struct ksasl as = {.own_mechanism = KSASL_SCRAM_SHA_256,
-                           .own = {SLICE_LIT("carol"), slice_str(passwords[i])}};
-        struct ksasl_client login = {0};
-        struct buf out = {0}, why = {0};
-        uint32_t c = krig_connect(r);
-        struct fake_conn *is = &r->f->net.conns[c];
-        bool good = true;
-        ksasl_client_begin(&login, &as, SLICE_LIT("nonce"), &out);
-        while (good && out.n) {
-            krig_bytes(r, c, buf_slice(&out));
-            krig_turn(r);
-            buf_clear(&out);
-            struct slice answer = slice_skip(buf_slice(&is->sent), is->read);
-            assert_int_equal(be32_get(answer.p), answer.n - 4);
-            is->read = is->sent.n;
-            good = ksasl_client_step(&login, slice_skip(answer, 4), &out, &why);
-        }
-        assert_int_equal(good, i == 0);
-        assert_int_equal(krig_is_closed(r, c), i != 0);
-        if (good) {
-            assert_int_equal(login.state, KSASL_CLIENT_DONE);
-            assert_serves(r, c);
-        }
-        ksasl_client_fini(&login);
-        buf_fini(&out);
-        buf_fini(&why);
-    }
+    assert_true(log_in_with_scram(r, krig_connect(r), "pencil"));
+    assert_false(log_in_with_scram(r, krig_connect(r), "wrong"));
     assert_true(fake_env_logged(r->f, "wrong password (SCRAM-SHA-256, user carol)"));
+    krig_free(&r);
+}
+
+static void test_a_deleted_user_is_disconnected(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(SASL);
+    tell_user(r, "users/carol");
+    tell_user(r, "users/dave");
+    uint32_t client = krig_connect(r), node = krig_connect(r);
+    assert_true(log_in_with_scram(r, client, "pencil"));
+    assert_true(log_in_with_scram(r, node, "pencil"));
+    struct buf request = {0};
+    buf_put_i32(&request, 0);
+    kmessage_put_request(&request, &(struct kapi_header){KAPI_metadata, 1, 9, SLICE_LIT("broker")},
+                         &(struct metadata_request){0});
+    be32_put(request.p, (uint32_t)request.n - 4);
+    krig_bytes(r, node, buf_slice(&request));
+    buf_fini(&request);
+    krig_turn(r);
+    krig_answer(r, node, KAPI_metadata, 1, 9);
+
+    krig_tell_entity(r, "users/dave", NULL, 0);
+    krig_tell_setting(r, "users/carol", "SCRAM-SHA-512", "another password");
+    assert_serves(r, client);
+    krig_tell_setting(r, "users/carol", "producer_byte_rate", "1000000");
+    tell_user(r, "users/carol"); // the name is taken again at once
+    krig_turn(r);
+    assert_true(krig_is_closed(r, client));
+    assert_true(fake_env_logged(r->f, "user carol is deleted"));
+    assert_serves(r, node);
     krig_free(&r);
 }
 
@@ -317,6 +352,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_plain),
         cmocka_unit_test(test_scram),
+        cmocka_unit_test(test_a_deleted_user_is_disconnected),
         cmocka_unit_test(test_nothing_before_the_login),
         cmocka_unit_test(test_old_clients),
         cmocka_unit_test(test_again),
