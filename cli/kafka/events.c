@@ -82,9 +82,10 @@ static bool read_filter(struct kshell *k, struct list_events_request *q)
 static void print_event(struct kshell *k, const struct timeline_event *e)
 {
     bool is_problem = slice_eq_str(e->category, kevent_category_name(KEVENT_PROBLEM));
-    out_printf(&k->out, "%s  %6d  %s%-24s%s  %s\n", kshell_time_text(k, e->time_ms), e->broker_id,
+    out_printf(&k->out, "%s  %6d  %s%-24s%s  %s%s\n", kshell_time_text(k, e->time_ms), e->broker_id,
                out_color(&k->out, is_problem ? OUT_YELLOW : OUT_PLAIN), kshell_text(k, e->kind),
-               out_color_end(&k->out), kshell_text(k, e->text));
+               out_color_end(&k->out), kshell_text(k, e->text),
+               e->address.n ? arena_fmt(&k->mem, " (from %s)", kshell_text(k, e->address)) : "");
 }
 
 static void print_events(const struct run *r, const struct kmanage_events *op)

@@ -17,7 +17,7 @@ const MOODS = new Map([["finding_began", "warn"], ["finding_ended", "good"], ["b
 export const eventsOf = (object_type, object) => address(["events"], { object_type, object });
 
 export function eventsView(route) {
-  const notes = el("div"), chosen = el("div", { className: "tools" });
+  const warning = el("div"), notes = el("div"), chosen = el("div", { className: "tools" });
   const narrowed = (changes, ...content) => el("a", { href: address(route.parts, { ...route.query, ...changes, page: null }) }, ...content);
   const rows = table(route, [
     { name: "Time", kind: "left minor", cell: (e) => el("span", { title: `By the clock of broker ${e.broker}` }, timeText(e.time_ms)) },
@@ -25,7 +25,7 @@ export function eventsView(route) {
     { name: "Object", kind: "left wide",
       cell: (e) => e.object ? narrowed({ object_type: e.object_type, object: e.object }, label(`${e.object_type ?? ""} ${e.object}`, 30)) : "–" },
     { name: "By", kind: "left wide", cell: (e) => e.principal ? narrowed({ principal: e.principal }, label(e.principal, 24)) : "–" },
-    { name: "Event", kind: "left wraps event", cell: (e) => safe(e.text) },
+    { name: "Event", kind: "left wraps event", cell: (e) => [safe(e.text), e.address ? el("small", {}, " from ", safe(e.address)) : null] },
   ]);
   const max = () => route.query.all ? SHOWN_MAX : SHOWN;
   const load = () => {
@@ -42,11 +42,12 @@ export function eventsView(route) {
     update(chosen, kind && !CATEGORIES.some(([name]) => name === kind) ? chip(kind, { kind: null }) : null,
       object ? chip(`${object_type ?? ""} ${object}`, { object_type: null, object: null }) : null,
       principal ? chip(`by ${principal}`, { principal: null }) : null, until_ms ? chip(`until ${timeText(until_ms)}`, { until_ms: null }) : null);
-    update(notes, silentNote(silent_brokers, "Events may be missing"), more && notice("", `These are the newest ${whole(events.length)} events. `,
+    update(warning, silentNote(silent_brokers, "Events may be missing"));
+    update(notes, more && notice("", `These are the newest ${whole(events.length)} events. `,
       max() < SHOWN_MAX ? button("Load more", loadMore) : narrowed({ until_ms: events[0].time_ms }, "Show older ones.")));
     rows.show(events.toReversed(), "The timeline has no such event.");
   };
-  const view = poll(route, 3000, load, show, rows.element, notes);
+  const view = poll(route, 3000, load, show, warning, rows.element, notes);
   const category = Object.assign(select("kind", CATEGORIES, route.query.kind), { ariaLabel: "Category" });
   category.addEventListener("change", () => {
     rows.page = 0;

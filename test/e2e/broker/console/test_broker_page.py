@@ -176,6 +176,28 @@ def test_a_lagging_group_is_found_and_reset(scene, page):
     see(page, "calm")
 
 
+def test_events_and_traffic_stay_text(scene, page):
+    scene.create(["watched"])
+    scene.ask("create_acls", 1, {"creations": [
+        acl_entry(TOPIC, "watched", f"User:{EVIL}\u202e", READ, ALLOW)]}, lambda r: r["results"][0])
+    go(page, "#/topics/watched/traffic")
+    see(page, "7 d", ".facts")
+    scene.write("watched", [b"x" * 100000])
+    see(page, "<i>client</i>")
+    page.press("Traffic", "body > header")
+    see(page, "watched")
+    see(page, "KiB")
+    look(page, "traffic")
+    page.press("Events", "body > header")
+    see(page, f"{EVIL}U+202E")
+    look(page, "events")
+    page.press("topic watched")
+    page.wait("document.querySelectorAll('main tbody tr').length === 1")
+    assert column(page, 2) == ["topic created"]
+    fill(page, kind="healing")
+    see(page, "no such event")
+
+
 def test_a_user_sees_what_her_acls_allow(scene, page):
     scene.create(["anns", "secrets"])
     scene.write("anns", [b"for ann"])

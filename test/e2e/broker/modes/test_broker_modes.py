@@ -12,6 +12,7 @@ from brokers import kcat
 from cluster import EMBEDDED, KRAFT, OWN, ZOOKEEPER, Cluster, small_topics
 from kcat_steps import check_records, consume, produce
 from kraft_steps import NO_STREAMS
+from kshell import Shell
 from nodes import KAFKA
 from releases import REEVE
 
@@ -149,3 +150,23 @@ def test_the_start_of_a_log_has_moved_when_its_records_are_deleted(c):
         deleted = ask("delete_records", 1, {"offset": start}, timeout_ms=60000)
         assert (deleted["error_code"], deleted["low_watermark"]) == (0, start)
         assert ask("list_offsets", 1, {"timestamp": -2}, replica_id=-1)["offset"] == start
+
+
+def test_the_timeline_outlasts_the_broker_that_has_seen_an_event(c):
+    def trims():
+        shell = Shell(",".join(n.address for n in c.live()))
+        return shell.json("events", "--topic", "told", "--kind", "topic_trimmed")["events"]
+
+    node = create(c, "told")
+    kcat(node, "-P", "-t", "told", stdin="x\n")
+    Shell(node.address).ok("topic", "trim", "told", "--offset", 1, "--yes")
+    [event] = trims()
+    assert event["broker"] == node.id
+    if others := c.brokers[:-1]:
+        c.wait(lambda: any(n.timeline_has(event["text"]) for n in others), "a copy")
+        node.stop()
+        assert trims() == [event]
+    else:
+        node.stop()
+    node.start()
+    assert trims() == [event]

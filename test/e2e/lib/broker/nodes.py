@@ -167,6 +167,10 @@ class Node(brokers.Broker):
         return [f for d in str(self.properties["log.dirs"]).split(",")
                 for f in pathlib.Path(d).glob(pattern)]
 
+    def timeline_has(self, text):
+        files = pathlib.Path(self.data).glob("reeve-events")
+        return any(text.encode() in file.read_bytes() for file in files)
+
     def replica(self, topic, partition):
         (folder,) = self.folders(f"{topic}-{partition}")
         return b"".join(f.read_bytes() for f in sorted(folder.glob("*.log")))
