@@ -6,7 +6,6 @@
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/fetch/fetch_session.h"
-#include "broker/wire/kid.h"
 
 void khandlers_on_close(struct khandlers *h, struct kconn *c)
 {
@@ -79,16 +78,6 @@ void kcoordinator_serve(struct kcoordinator *c, struct kcoordinator_call *call)
     if (response) {
         call->done(call, response);
     }
-}
-
-void krequest_log_topic(const struct krequest *r, const char *does, struct slice topic,
-                        const uint8_t id[16])
-{
-    struct kprincipal who = krequest_principal(r);
-    char text[KID_TEXT + 1];
-    kid_fmt(id, text);
-    log_info(&r->handlers->env->log, "User:%s %s topic %.*s (id %s, from %s)", who.user, does,
-             SLICE_ARG(topic), text, who.host);
 }
 
 bool khandlers_have_topic_ids(const struct khandlers *h)

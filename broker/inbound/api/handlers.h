@@ -85,10 +85,6 @@ const struct ktopic *ktopic_with_partition(const struct khandlers *h, struct sli
 const struct kcluster_endpoint *krequest_endpoint(const struct krequest *r,
                                                   const struct kcluster_broker *of);
 
-// Logs who does something to a topic: "User:ann deletes topic t (id ..., from 10.0.0.1)".
-void krequest_log_topic(const struct krequest *r, const char *does, struct slice topic,
-                        const uint8_t id[16]);
-
 // Whether all topics have an id, and new ones get one. Topics from before Kafka 2.8 have none.
 bool khandlers_have_topic_ids(const struct khandlers *h);
 
