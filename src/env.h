@@ -93,6 +93,19 @@ enum env_renewal {
     ENV_RENEW_MUTUAL = 8        // servers with the former and with the new stores admit each other
 };
 
+struct env_certificate {
+    int64_t begins_s, ends_s; // in Unix time; ends_s 0: there is no certificate
+    char subject[200];
+};
+
+// The TLS of one kind of connections.
+struct env_tls_state {
+    struct env_certificate own;    // the first to expire of this side's certificate and its issuers
+    struct env_certificate issuer; // the same of the other trusted ones
+    char refusal[600];             // why changed files are not in use; empty: they are
+    uint64_t failed_handshakes;
+};
+
 // The body of a request, which need not be in memory.
 struct env_upload {
     uint64_t size;
@@ -518,6 +531,9 @@ struct env_ops {
                           unsigned how, struct buf *why);
     // ERR_OK: a response has come, with any status.
     enum err (*fetch)(struct env *e, struct env_fetch *f, struct buf *why);
+
+    // From any thread, and it does not block. NULL in an env without renew_tls().
+    void (*tls_state)(struct env *e, enum env_security kind, struct env_tls_state *to);
 
     // A kind of TLS for dials, with rules of its own. NULL in an env without renew_tls().
     // ERR_LIMIT: there are too many. load_dial_tls() blocks, and comes before the first dial.

@@ -41,7 +41,7 @@ static void on_seen(struct ktracked *x, struct kloop *loop, const struct kfindin
     x->reported = f->severity;
     struct kevent e = event_of(KEVENT_finding_began, kind->name);
     e.new_value = slice_str(severities[f->severity]);
-    kevent_report(loop, e, "finding %s: %s", kind->name, f->text);
+    kevent_report(loop, e, "%s: %s", kind->name, f->text);
 }
 
 static void on_absent(struct ktracked *x, struct kloop *loop, const struct kfinding_kind *kind)
@@ -49,9 +49,8 @@ static void on_absent(struct ktracked *x, struct kloop *loop, const struct kfind
     if (x->is_open && mono_diff_ms(loop->env->now, x->changed) >= x->hold_ms) {
         x->is_open = false;
         x->ended = loop->env->now;
-        kevent_report(loop, event_of(KEVENT_finding_ended, kind->name),
-                      "finding %s has ended after %lld s", kind->name,
-                      (long long)mono_diff_ms(x->changed, x->began) / 1000);
+        kevent_report(loop, event_of(KEVENT_finding_ended, kind->name), "%s has ended after %lld s",
+                      kind->name, (long long)mono_diff_ms(x->changed, x->began) / 1000);
     }
 }
 

@@ -214,12 +214,20 @@ static enum err check_unsafe_keys(struct env *env, const struct ksettings *s)
     return e;
 }
 
+// Such a node gets only the warning of a start if other nodes would refuse its certificate.
+static bool may_be_alone(const struct options *o)
+{
+    const struct ksettings *s = &o->settings;
+    return o->mode == KMODE_EMBEDDED || (s->is_controller && s->voters_n + s->bootstrap_n <= 1);
+}
+
 enum err check_start(struct env *env, const struct options *o)
 {
     const struct ksettings *s = &o->settings;
     enum err e = check_unsafe_keys(env, s);
     check_access(&env->log, s);
     e = e ? e : check_listeners(env, s);
+    e = e || may_be_alone(o) ? e : secure_check_peers(&env->log, s);
     e = e || !s->is_broker ? e : check_log_dirs(env, s);
     if (o->mode == KMODE_EMBEDDED) {
         return e ? e : check_dir(env, "coordination service", o->coordination);
@@ -228,6 +236,7 @@ enum err check_start(struct env *env, const struct options *o)
         return e ? e : check_service(env, s);
     }
     e = e ? e : check_quorum(env, s);
+    e = e || may_be_alone(o) ? e : secure_check_peers(&env->log, s->quorum);
     e = e || o->mode != KMODE_MOVING ? e : check_service(env, s);
     enum err of_cluster = check_kraft(env, s, e == ERR_OK);
     return e ? e : of_cluster;

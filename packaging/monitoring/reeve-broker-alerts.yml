@@ -327,6 +327,46 @@ groups:
         annotations:
           summary: "A broker of Apache Kafka would let producers write to the mirrors of {{ $labels.job }}"
           description: "Start `reeve-broker` in its place, or end the mirrors."
+  - name: reeve-broker-certificates
+    rules:
+      - alert: ReeveCertificateExpires
+        expr: |
+          max by (job, instance) (reeve_broker_finding{kind=~"certificate_expires|issuer_expires"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 30 days"
+          description: "`reeve kafka status` and the node's log name it. Renew it."
+      - alert: ReeveCertificateOverdue
+        expr: |
+          max by (job, instance) (reeve_broker_finding{kind=~"certificate_expires"}) > 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} is about to expire, or has expired"
+          description: "Renew it now. After its end, no client or node can open a connection."
+      - alert: ReeveCertificateRefused
+        expr: |
+          max by (job, instance) (reeve_broker_finding{kind=~"certificate_refused"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not use its changed certificates"
+          description: "`reeve kafka status` and the node's log say why. Correct the files before the node restarts."
+      - alert: ReeveControllerCertificate
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"controller_certificate"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of a controller of {{ $labels.job }} expires or is refused"
+          description: "`reeve kafka status` names the controller, and its log names the certificate. Renew or correct it."
+      - alert: ReeveHandshakesFail
+        expr: |
+          rate(reeve_broker_failed_handshakes_total[5m]) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "TLS handshakes with {{ $labels.instance }} keep failing"
+          description: "The node's log names the peers and the reasons."
   - name: reeve-broker-clients
     rules:
       - alert: ReeveRequestsFail

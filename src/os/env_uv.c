@@ -296,6 +296,7 @@ static const struct env_ops ops = {
     .aside = aside_run,
     .fan_out = fan_out_run,
     .renew_tls = secure_renew,
+    .tls_state = secure_state,
     .fetch = fetch_url,
     .open_dial_tls = secure_open_dial,
     .load_dial_tls = secure_load_dial,

@@ -35,6 +35,12 @@ struct env_uv_keys {
     // Each send consists of frames that begin with their length, and no two share a TLS record.
     // kazoo would not see the second one until more bytes arrive.
     bool record_per_frame;
+    // The nodes of a cluster use them among each other. Changed files are then refused if the nodes
+    // would refuse them, and other kinds with the same key store keep the former one, too.
+    struct env_uv_peers {
+        bool dials, is_dialed; // this node
+        const char *host;      // at which it is dialed; NULL: unknown
+    } peers;
 };
 
 // Needed before the first listen() or dial() with TLS, at most once. If changed files are wrong,

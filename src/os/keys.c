@@ -13,7 +13,7 @@
 #include "os/os.h"
 #include "tls/renewal.h"
 
-enum { DAY_S = 86400, WARN_DAYS = 30 };
+enum { DAY_S = 86400, WARN_DAYS = 30, RETRY_S = 60 };
 
 // ---- files --------------------------------------------------------------------------------------
 
@@ -32,6 +32,11 @@ static uint64_t state_of(const struct tls_settings *s)
         }
     }
     return hash;
+}
+
+static uint64_t key_state_of(const struct tls_settings *s)
+{
+    return state_of(&(struct tls_settings){.key_store = s->key_store});
 }
 
 static void fmt_date(int64_t at_s, char date[16])
@@ -67,11 +72,45 @@ static void warn_in_time(struct keys *k)
 
 // ---- reading ------------------------------------------------------------------------------------
 
-static void take(struct keys *k, struct tls_context *c)
+static void put_certificate(struct env_certificate *to, const struct tls_expiry *from)
 {
+    *to = (struct env_certificate){.begins_s = from->begins_s, .ends_s = from->ends_s};
+    snprintf(to->subject, sizeof(to->subject), "%s", from->subject);
+}
+
+// Returns whether the refusal is a new one.
+static bool publish(struct keys *k, const char *refusal)
+{
+    pthread_mutex_lock(&k->state_mutex);
+    bool is_new = strcmp(k->state.refusal, refusal) != 0;
+    snprintf(k->state.refusal, sizeof(k->state.refusal), "%s", refusal);
+    put_certificate(&k->state.own, &k->context->own);
+    put_certificate(&k->state.issuer, &k->context->issuer);
+    pthread_mutex_unlock(&k->state_mutex);
+    k->retry_s = refusal[0] ? time(NULL) + RETRY_S : 0;
+    return is_new;
+}
+
+static unsigned find_flaws(const struct keys *k, const struct tls_context *c, unsigned known,
+                           char why[TLS_WHY])
+{
+    const struct env_uv_peers *p = &k->peers;
+    return p->dials ? renewal_find_flaws(c, p->is_dialed, p->host, known, why) : 0;
+}
+
+// key_state: from before the files were read.
+static void take(struct keys *k, struct tls_context *c, uint64_t key_state)
+{
+    char why[TLS_WHY];
     tls_context_free(&k->context);
     k->context = c;
+    k->key_taken = key_state;
     k->warned_s = 0;
+    k->flaws = find_flaws(k, c, 0, why);
+    if (k->flaws) {
+        log_warn(k->log, "%s: %s", k->settings.key_store ? k->settings.key_store : "TLS", why);
+    }
+    publish(k, "");
     atomic_store(&k->ends_s, c->has_certificate ? c->not_after_s : 0);
     for (const char *at = c->warnings, *end; (end = strchr(at, '\n')); at = end + 1) {
         log_warn(k->log, "%.*s", (int)(end - at), at);
@@ -83,17 +122,18 @@ enum err keys_read(struct keys *k)
 {
     char why[TLS_WHY];
     k->seen = k->changing = state_of(&k->settings);
+    uint64_t key_state = key_state_of(&k->settings);
     struct tls_context *c = tls_context_new(&k->settings, why);
     if (!c) {
         log_error(k->log, "%s", why);
         return ERR_INVALID;
     }
-    take(k, c);
+    take(k, c, key_state);
     return ERR_OK;
 }
 
 // A certificate that is not valid now must not replace one that is.
-static bool is_usable(const struct tls_context *c, char why[TLS_WHY])
+static bool is_current(const struct tls_context *c, char why[TLS_WHY])
 {
     int64_t now_s = time(NULL);
     char date[16];
@@ -107,16 +147,19 @@ static bool is_usable(const struct tls_context *c, char why[TLS_WHY])
     return true;
 }
 
-static void read_again(struct keys *k)
+static void read_again(struct keys *k, uint64_t key_state)
 {
     char why[TLS_WHY], date[16] = "";
     struct tls_context *c = tls_context_new(&k->settings, why);
-    if (!c || !is_usable(c, why)) {
+    if (!c || !is_current(c, why) || find_flaws(k, c, k->flaws, why)) {
         tls_context_free(&c);
-        log_error(k->log, "changed certificates are not used, and the former ones stay: %s", why);
+        if (publish(k, why)) {
+            log_error(k->log, "changed certificates are not used, and the former ones stay: %s",
+                      why);
+        }
         return;
     }
-    take(k, c);
+    take(k, c, key_state);
     if (c->has_certificate) {
         fmt_date(c->not_after_s, date);
     }
@@ -125,24 +168,28 @@ static void read_again(struct keys *k)
              date[0] ? ", valid until " : "", date);
 }
 
-static void look(struct keys *k)
+// Refused files are read again from time to time, because a certificate may not have begun yet.
+static uint64_t look(struct keys *k, uint64_t withheld)
 {
-    warn_in_time(k);
-    uint64_t state = k->reload ? state_of(&k->settings) : k->seen;
-    if (state != k->seen && state == k->changing) {
+    uint64_t state = state_of(&k->settings), key_state = key_state_of(&k->settings);
+    bool is_due = state != k->seen || (k->retry_s && time(NULL) >= k->retry_s);
+    if (is_due && state == k->changing && key_state != withheld) {
         k->seen = state;
-        read_again(k);
+        read_again(k, key_state);
     }
     k->changing = state;
+    return k->peers.dials && key_state != k->key_taken ? key_state : withheld;
 }
 
-void keys_look(struct keys *k)
+uint64_t keys_look(struct keys *k, uint64_t withheld)
 {
     pthread_mutex_lock(&k->mutex);
     if (k->context) {
-        look(k);
+        warn_in_time(k);
+        withheld = k->reload ? look(k, withheld) : withheld;
     }
     pthread_mutex_unlock(&k->mutex);
+    return withheld;
 }
 
 // ---- other stores -------------------------------------------------------------------------------
@@ -195,19 +242,20 @@ enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned ho
     char text[TLS_WHY];
     struct tls_settings s = k->first;
     env_uv_put_stores(&s, stores);
-    uint64_t state = state_of(&s);
+    uint64_t state = state_of(&s), key_state = key_state_of(&s);
     bool good =
         is_file(s.key_store, s.key_text, text) && is_file(s.trust_store, s.trust_text, text);
     struct tls_context *c = good ? tls_context_new(&s, text) : NULL;
     pthread_mutex_lock(&k->mutex);
     must(k->context);
-    good = c && is_usable(c, text) && may_replace(k->context, c, how, text);
+    good = c && is_current(c, text) && may_replace(k->context, c, how, text) &&
+           !find_flaws(k, c, k->flaws, text);
     if (good && how & ENV_RENEW_TAKE) {
         arena_fini(&k->texts);
         copy_texts(&s, &k->texts);
         k->settings = s;
         k->seen = k->changing = state;
-        take(k, c);
+        take(k, c, key_state);
     } else {
         tls_context_free(&c);
     }
@@ -231,7 +279,7 @@ enum err keys_load(struct keys *k, const struct tls_settings *s, struct buf *why
     pthread_mutex_lock(&k->mutex);
     k->settings = (struct tls_settings){.key_store = s->key_store}; // for warnings
     copy_texts(&k->settings, &k->texts);
-    take(k, c);
+    take(k, c, 0);
     pthread_mutex_unlock(&k->mutex);
     return ERR_OK;
 }
@@ -249,4 +297,5 @@ void keys_fini(struct keys *k)
     tls_context_free(&k->context);
     arena_fini(&k->texts);
     pthread_mutex_destroy(&k->mutex);
+    pthread_mutex_destroy(&k->state_mutex);
 }

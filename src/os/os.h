@@ -268,6 +268,7 @@ struct peer {
 
     struct tls *tls;       // NULL: it speaks plaintext, where that is allowed
     bool record_per_frame; // as its keys say
+    bool has_spoken;       // one side has begun a handshake, or has sent something else
     char *name;            // of its certificate; NULL: none
     char why[TLS_WHY];     // fd -1: the reason
     struct peer *next;
@@ -282,6 +283,7 @@ int64_t secure_cert_ends(const struct env_uv *e, bool servers); // as in struct 
 void secure_say_failed(struct env_uv *e, const struct peer *p);
 enum err secure_renew(struct env *env, enum env_security kind, const struct env_stores *stores,
                       unsigned how, struct buf *why);
+void secure_state(struct env *env, enum env_security kind, struct env_tls_state *to);
 enum err secure_open_dial(struct env *env, enum env_security *kind);
 enum err secure_load_dial(struct env *env, enum env_security kind, const struct env_dial_tls *rules,
                           struct buf *why);
@@ -299,11 +301,21 @@ struct keys {
     struct tls_context *context;
     uint64_t seen, changing; // the state of the files at the last read, and since
     int64_t warned_s;        // when the last warning before the end was logged
-    _Atomic int64_t ends_s;  // when the certificate expires; 0: there is none
+    struct env_uv_peers peers;
+    unsigned flaws;     // of `context`, as renewal_find_flaws() gives them
+    uint64_t key_taken; // the state of the key store from which `context` was made
+    int64_t retry_s;    // when refused files are read again; 0: none are refused
+
+    _Atomic int64_t ends_s;      // when the certificate expires; 0: there is none
+    pthread_mutex_t state_mutex; // for `state`. Nobody holds it while reading a file
+    struct env_tls_state state;
 };
 
 must_check enum err keys_read(struct keys *k);
-void keys_look(struct keys *k); // from time to time: whether the files have changed
+// From time to time: whether the files have changed. A key store in the state `withheld` is not
+// read. Returns the state of a key store that the nodes use among each other and that is not taken,
+// or else `withheld`.
+uint64_t keys_look(struct keys *k, uint64_t withheld);
 must_check enum err keys_renew(struct keys *k, const struct env_stores *stores, unsigned how,
                                struct buf *why);
 // Instead of keys_read(), in a job. Files are not watched.

@@ -215,6 +215,7 @@ static bool begin(struct handshake *k)
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
         return false;
     }
+    p->has_spoken = n > 0;
     if (n <= 0) {
         refuse(k, "it has disconnected without a word");
     } else if (first == TLS_FIRST_BYTE) {
@@ -406,8 +407,13 @@ static void on_wake(uv_async_t *a)
 static void on_look(uv_timer_t *t)
 {
     struct secure *s = t->loop->data;
-    for (size_t i = 0; i < KINDS; i++) {
-        keys_look(&s->keys[i]);
+    uint64_t withheld = 0;
+    for (int are_others = 0; are_others < 2; are_others++) {
+        for (size_t i = 0; i < KINDS; i++) {
+            if (s->keys[i].peers.dials != are_others) {
+                withheld = keys_look(&s->keys[i], withheld);
+            }
+        }
     }
 }
 
@@ -457,12 +463,23 @@ static void drop_user(struct secure *s, enum env_security kind)
     }
 }
 
+// A health check that only connects has begun no handshake.
+static void count_failure(struct keys *k, const struct peer *p)
+{
+    if (p->fd < 0 && p->has_spoken) {
+        pthread_mutex_lock(&k->state_mutex);
+        k->state.failed_handshakes++;
+        pthread_mutex_unlock(&k->state_mutex);
+    }
+}
+
 static void on_done(uv_async_t *a)
 {
     struct secure *s = a->data;
     for (struct peer *p = take(s, &s->done), *next; p; p = next) {
         next = p->next;
         atomic_fetch_sub(&s->pending, 1);
+        count_failure(keys_of(s, p), p);
         drop_user(s, p->security);
         if (!s->e->user) {
             peer_free(p); // the env is being freed
@@ -511,6 +528,14 @@ enum err secure_renew(struct env *env, enum env_security kind, const struct env_
     return keys_renew(&s->keys[index_of(kind)], stores, how, why);
 }
 
+void secure_state(struct env *env, enum env_security kind, struct env_tls_state *to)
+{
+    struct keys *k = &env_uv_of(env)->secure->keys[index_of(kind)];
+    pthread_mutex_lock(&k->state_mutex);
+    *to = k->state;
+    pthread_mutex_unlock(&k->state_mutex);
+}
+
 // ---- life ---------------------------------------------------------------------------------------
 
 static struct secure *secure_new(struct env_uv *e)
@@ -521,6 +546,7 @@ static struct secure *secure_new(struct env_uv *e)
     must(pthread_mutex_init(&s->mutex, NULL) == 0);
     for (size_t i = 0; i < KINDS; i++) {
         must(pthread_mutex_init(&s->keys[i].mutex, NULL) == 0);
+        must(pthread_mutex_init(&s->keys[i].state_mutex, NULL) == 0);
     }
     must(uv_loop_init(&s->loop) == 0);
     must(uv_async_init(&s->loop, &s->wake, on_wake) == 0);
@@ -541,6 +567,7 @@ static enum err read_keys(struct secure *s, struct keys *k, const struct env_uv_
     k->reload = from->reload;
     k->record_per_frame = from->record_per_frame;
     k->answer_ms = from->answer_ms;
+    k->peers = from->peers;
     return keys_read(k);
 }
 

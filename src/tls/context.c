@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "tls/expiry.h"
 #include "tls/hosts.h"
 #include "tls/names.h"
 #include "tls/openssl.h"
@@ -197,6 +198,9 @@ struct tls_context *tls_context_new(const struct tls_settings *s, char why[TLS_W
     snprintf(why, TLS_WHY, "there is no memory for TLS");
     if (c && !fill(c, s, why)) {
         tls_context_free(&c);
+    }
+    if (c) {
+        expiry_find(c, s->trust_store != NULL);
     }
     ERR_clear_error();
     return c;

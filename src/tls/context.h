@@ -51,14 +51,20 @@ static inline const char *tls_prefix(const struct tls_settings *s)
     return s->prefix ? s->prefix : "";
 }
 
+struct tls_expiry {
+    int64_t begins_s, ends_s; // in Unix time; ends_s 0: there is no certificate
+    char subject[200];
+};
+
 struct tls_context {
     struct ssl_ctx_st *ssl;
     enum tls_client_auth client_auth;
     bool check_hosts, check_addresses;
     bool has_certificate;
     int64_t not_before_s, not_after_s; // validity of the certificate, in Unix time
-    int64_t crls_end_s;                // when the first revocation list expires; INT64_MAX: never
-    char warnings[TLS_WARNINGS];       // about the settings and the files, a line for each
+    struct tls_expiry own, issuer; // the first to expire of its chain, and of other trusted ones
+    int64_t crls_end_s;            // when the first revocation list expires; INT64_MAX: never
+    char warnings[TLS_WARNINGS];   // about the settings and the files, a line for each
 };
 
 // Reads the files. On failure the result is NULL, and `why` has a sentence that says what to do.

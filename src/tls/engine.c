@@ -364,21 +364,8 @@ bool tls_peer_is_at_home(const struct tls *t, tls_has_address *has_address, void
 bool tls_peer_is_trusted_by(const struct tls *t, const struct tls_context *c)
 {
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
-    X509_STORE_CTX *s = cert ? X509_STORE_CTX_new() : NULL;
     char why[TLS_WHY];
-    bool good = s &&
-                X509_STORE_CTX_init(s, SSL_CTX_get_cert_store(c->ssl), cert,
-                                    SSL_get_peer_cert_chain(t->ssl)) &&
-                X509_STORE_CTX_set_default(s, "ssl_client") &&
-                X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(s), SSL_CTX_get0_param(c->ssl));
-    if (good) {
-        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(s),
-                                         SSL_CTX_get_security_level(c->ssl));
-        good = verify_chain(t->ssl, s, why) == X509_V_OK;
-    }
-    X509_STORE_CTX_free(s);
-    ERR_clear_error();
-    return good;
+    return cert && verify_client(t->ssl, c->ssl, cert, SSL_get_peer_cert_chain(t->ssl), why);
 }
 
 void tls_text_free(char *text)

@@ -6,6 +6,7 @@
 
 #include "tls/names.h"
 #include "tls/openssl.h"
+#include "tls/verify.h"
 
 // ---- names --------------------------------------------------------------------------------------
 
@@ -123,4 +124,44 @@ bool renewal_is_mutual(const struct tls_context *old, const struct tls_context *
            (connects(old, c, "nodes with the present stores could not connect to this one", why) &&
             connects(c, old, "this node could not connect to those with the present stores", why) &&
             connects(c, c, "nodes with the new stores could not connect to each other", why));
+}
+
+// ---- nodes with the same stores -----------------------------------------------------------------
+
+// A node that only dials needs no certificate for a server, so it cannot connect to itself.
+static bool is_admitted_as_client(const struct tls_context *c, char why[TLS_WHY])
+{
+    if (!c->has_certificate) {
+        return true;
+    }
+    char reason[TLS_WHY] = "there is no memory for TLS";
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(c->ssl, &chain);
+    SSL *ssl = SSL_new(c->ssl);
+    if (ssl) {
+        SSL_set_accept_state(ssl);
+    }
+    bool good = ssl && verify_client(ssl, c->ssl, SSL_CTX_get0_certificate(c->ssl), chain, reason);
+    SSL_free(ssl);
+    snprintf(why, TLS_WHY, "other nodes would refuse this one: %.450s", reason);
+    return good;
+}
+
+unsigned renewal_find_flaws(const struct tls_context *c, bool is_dialed, const char *host,
+                            unsigned known, char why[TLS_WHY])
+{
+    char text[TLS_WHY];
+    unsigned flaws = 0;
+    if (!(known & RENEWAL_MISNAMED) && is_dialed && host && c->check_hosts &&
+        !tls_context_is_for(c, host, text)) {
+        flaws |= RENEWAL_MISNAMED;
+        snprintf(why, TLS_WHY, "other nodes would refuse this one: %.450s", text);
+    }
+    if (!(known & RENEWAL_UNTRUSTED) &&
+        !(is_dialed ? connects(c, c, "other nodes would refuse this one", text)
+                    : is_admitted_as_client(c, text))) {
+        flaws |= RENEWAL_UNTRUSTED;
+        snprintf(why, TLS_WHY, "%s", text);
+    }
+    return flaws;
 }

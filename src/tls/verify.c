@@ -292,6 +292,23 @@ int verify_chain(const SSL *ssl, X509_STORE_CTX *s, char why[TLS_WHY])
     return X509_V_OK;
 }
 
+bool verify_client(const SSL *ssl, SSL_CTX *by, X509 *cert, STACK_OF(X509) * chain,
+                   char why[TLS_WHY])
+{
+    X509_STORE_CTX *s = X509_STORE_CTX_new();
+    bool good = s && X509_STORE_CTX_init(s, SSL_CTX_get_cert_store(by), cert, chain) &&
+                X509_STORE_CTX_set_default(s, "ssl_client") &&
+                X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(s), SSL_CTX_get0_param(by));
+    if (good) {
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(s),
+                                         SSL_CTX_get_security_level(by));
+        good = verify_chain(ssl, s, why) == X509_V_OK;
+    }
+    X509_STORE_CTX_free(s);
+    ERR_clear_error();
+    return good;
+}
+
 // ---- resumption ---------------------------------------------------------------------------------
 
 int64_t verify_seconds(const ASN1_TIME *t)

@@ -12,6 +12,9 @@
 bool verify_init(SSL_CTX *ctx);
 // Returns X509_V_OK, or an X509_V_ERR_... that `why` explains.
 int verify_chain(const SSL *ssl, X509_STORE_CTX *s, char why[TLS_WHY]);
+// Whether the context `by` would admit a client with these certificates on the connection `ssl`.
+bool verify_client(const SSL *ssl, SSL_CTX *by, X509 *cert, STACK_OF(X509) * chain,
+                   char why[TLS_WHY]);
 // After verify_chain(): the session cannot be resumed once a certificate of the chain has expired,
 // or after end_s. The peer then has to show its certificate again. False: there is no memory.
 bool verify_limit_session(SSL *ssl, X509_STORE_CTX *s, int64_t end_s);

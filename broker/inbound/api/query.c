@@ -7,6 +7,31 @@
 
 static char mark; // the owner of every query's job
 
+void kquorum_port_find(const struct kquorum_port *q, bool is_controller, struct kfindings *to)
+{
+    int32_t live = q->live_voters, voters = q->voters;
+    int64_t troubled = q->certificate_of - 1;
+    if (q->is_excluded) {
+        kfindings_add(
+            to, "another_history", KFINDING_DEGRADED,
+            "controller %d stays out, because the quorum has another history; see its log",
+            to->self);
+    } else if (is_controller && voters && q->leader < 0) {
+        kfindings_add(to, "quorum_without_leader", KFINDING_FAILING,
+                      "controller %d knows no leader of the quorum", to->self);
+    }
+    if (live && live < voters) {
+        kfindings_add(to, "voter_down", KFINDING_DEGRADED,
+                      "only %d of %d voters follow the leader of the quorum", live, voters);
+    }
+    if (troubled >= 0) {
+        kfindings_add(to, "controller_certificate",
+                      q->is_certificate_urgent ? KFINDING_DEGRADED : KFINDING_NOTICE,
+                      "a certificate of controller %lld expires or is refused; its log names it",
+                      (long long)troubled);
+    }
+}
+
 static struct kmsg_form answer_form(void)
 {
     return (struct kmsg_form){&kmsg_quorum_answer, 0, true};

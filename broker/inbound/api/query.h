@@ -11,6 +11,7 @@
 
 #include <stdatomic.h>
 
+#include "broker/base/findings.h"
 #include "broker/wire/kmsg.h"
 #include "env.h"
 
@@ -44,7 +45,12 @@ struct kquorum_port {
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;
     _Atomic int64_t keys_fetched_ns;
+    // 1 + the id of a node without a broker that has a finding about a certificate; 0: none.
+    _Atomic int64_t certificate_of;
+    _Atomic bool is_certificate_urgent;
 };
+
+void kquorum_port_find(const struct kquorum_port *q, bool is_controller, struct kfindings *to);
 
 // The numbers are sent in Hello. The comments name the lists of the answer.
 enum kquestion {

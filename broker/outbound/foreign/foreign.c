@@ -130,6 +130,16 @@ static void on_timer(void *opening)
     advance(x);
 }
 
+void kforeigns_survey(const struct kforeigns *all, struct ktls_survey *to)
+{
+    const struct opening *x;
+    LIST_FOREACH (x, &all->all, link) {
+        if (x->done && x->foreign.client && x->foreign.link.n && x->as.security != ENV_PLAIN) {
+            ktls_survey_add_link(to, all->loop->env, x->as.security, x->foreign.link);
+        }
+    }
+}
+
 bool kforeigns_on_job(struct kforeigns *all, struct env_job *job)
 {
     struct opening *x;

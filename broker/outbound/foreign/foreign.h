@@ -4,6 +4,7 @@
 // from the text of a client.properties, which an administrator has sent.
 #pragma once
 
+#include "broker/auth/tls_survey.h"
 #include "broker/outbound/client/client.h"
 
 struct kforeigns {
@@ -23,6 +24,7 @@ struct kforeign {
     struct slice stored;
     const char *exposure;
     void *owner;
+    struct slice link; // the owner may set its name, so that the certificates are watched
 };
 
 // `text` is plain, or a former `stored`. It is copied. `done` runs once from the loop, unless the
@@ -35,4 +37,5 @@ void kforeign_release(struct kforeign **f);
 bool kforeigns_on_job(struct kforeigns *all, struct env_job *job); // false: it is another's
 void kforeigns_run(struct kforeigns *all);                         // in each round
 bool kforeigns_are_idle(const struct kforeigns *all); // all have been released, and have closed
+void kforeigns_survey(const struct kforeigns *all, struct ktls_survey *to);
 void kforeigns_fini(struct kforeigns *all);

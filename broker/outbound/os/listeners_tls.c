@@ -3,10 +3,13 @@
 
 #include <strings.h>
 
+#include "broker/config/listeners.h"
+#include "broker/config/roles.h"
 #include "broker/config/tls.h"
 #include "broker/outbound/os/java_options.h"
 #include "os/env_uv.h"
 #include "tls/names.h"
+#include "tls/renewal.h"
 
 enum { HANDSHAKE_STEP_MS = 10000 };
 
@@ -100,6 +103,40 @@ static enum err check_trust(struct env *env, const struct tls_settings *s, bool 
     return ERR_OK;
 }
 
+// Others dial a voter at its address in controller.quorum.voters.
+static struct env_uv_peers peers_of(const struct ksettings *s)
+{
+    const struct klistener *l = &s->listeners[s->inter];
+    bool logs_in_with_it = l->tls.asks_certificates && !l->sasl.is_on;
+    if (s->is_client || (klisteners_are_outgoing(s) && !logs_in_with_it)) {
+        return (struct env_uv_peers){0};
+    }
+    const struct kcontroller *voter = s->is_quorum ? kroles_voter(s, s->broker_id) : NULL;
+    const char *host = voter ? voter->host : l->advertised_host;
+    return (struct env_uv_peers){.dials = true,
+                                 .is_dialed = !klisteners_are_outgoing(s),
+                                 .host = host && *host ? host : NULL};
+}
+
+enum err secure_check_peers(const struct logger *log, const struct ksettings *s)
+{
+    if (s->inter >= s->listeners_n || !s->listeners[s->inter].tls.is_on || !peers_of(s).dials) {
+        return ERR_OK;
+    }
+    char why[TLS_WHY];
+    struct env_uv_peers p = peers_of(s);
+    struct tls_settings settings = settings_of(&s->listeners[s->inter].tls);
+    secure_default_trust(&settings.trust_store, &settings.trust_password);
+    struct tls_context *c = tls_context_new(&settings, why);
+    bool is_good = c && !renewal_find_flaws(c, p.is_dialed, p.host, 0, why);
+    tls_context_free(&c);
+    if (!is_good) {
+        log_error(log, "listeners: %s cannot connect the nodes: %s", s->listeners[s->inter].name,
+                  why);
+    }
+    return is_good ? ERR_OK : ERR_INVALID;
+}
+
 enum err secure_listeners(struct env *env, const struct ksettings *s)
 {
     _Static_assert((int)KLISTENERS_MAX <= (int)ENV_NUMBERED_MAX, "a listener has no number");
@@ -120,6 +157,7 @@ enum err secure_listeners(struct env *env, const struct ksettings *s)
                 return ERR_UNSUPPORTED;
             }
             keys[i].settings = &settings[i];
+            keys[i].peers = i == s->inter ? peers_of(s) : keys[i].peers;
             any = true;
         }
     }

@@ -130,6 +130,7 @@ static void copy(void *routine)
     struct kkept *x = r->of;
     if (!x->foreign) {
         x->foreign = kforeign_open(x->keeper->mirrors->foreigns, x->client, on_opened, x);
+        x->foreign->link = x->name;
     } else if (x->foreign->client && begin(r, x->keeper->meta->set->link_sync_ms)) {
         r->job->source = x->foreign->client;
         r->topics = klink_copy_topics(r->job, &x->turns);

@@ -231,6 +231,7 @@ void klookups_run(struct ksource *s)
         return;
     }
     s->foreign = s->foreign ? s->foreign : kforeign_open(s->all->foreigns, s->client, on_opened, s);
+    s->foreign->link = s->name;
     if (!s->foreign->client) {
         return;
     }

@@ -42,16 +42,16 @@ def alternatives(hosts):
 class Authority:
     """An issuer of certificates, with its files in one folder."""
 
-    def __init__(self, folder, name="ca"):
+    def __init__(self, folder, name="ca", days=(-1, 3650)):
         self.folder = str(folder)
         os.makedirs(self.folder, exist_ok=True)
         self.key = ec.generate_private_key(ec.SECP256R1())
         self.name = name_of(name)
-        self.cert = self._sign(self.name, self.key.public_key(), (-1, 3650), authority=True)
+        self.cert = self._sign(self.name, self.key.public_key(), days, authority=True)
         self.trust = self._write(f"{name}.pem", self._pem(self.cert))
         self.crl = None
 
-    def _sign(self, subject, public, days, hosts=(), authority=False):
+    def _sign(self, subject, public, days, hosts=(), authority=False, uses=()):
         now = datetime.datetime.now(datetime.UTC)
         b = (x509.CertificateBuilder().subject_name(subject).issuer_name(self.name)
              .public_key(public).serial_number(x509.random_serial_number())
@@ -66,6 +66,8 @@ class Authority:
             b = b.add_extension(ISSUING, critical=True)
         if hosts:
             b = b.add_extension(alternatives(hosts), critical=False)
+        if uses:
+            b = b.add_extension(x509.ExtendedKeyUsage(uses), critical=False)
         return b.sign(self.key, hashes.SHA256())
 
     @staticmethod
@@ -81,11 +83,11 @@ class Authority:
         return path
 
     def issue(self, name, hosts=(), days=(-1, 365), subject=None, password=None, kind="pem",
-              use_rsa=False):
+              use_rsa=False, uses=()):
         """Writes <name>.pem with the key and its certificate, or <name>.p12. Returns its path."""
         key = (rsa.generate_private_key(65537, 2048) if use_rsa
                else ec.generate_private_key(ec.SECP256R1()))
-        cert = self._sign(subject or name_of(name), key.public_key(), days, hosts)
+        cert = self._sign(subject or name_of(name), key.public_key(), days, hosts, uses=uses)
         lock = (serialization.BestAvailableEncryption(password.encode()) if password
                 else serialization.NoEncryption())
         if kind == "p12":
@@ -94,6 +96,13 @@ class Authority:
         text = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
                                  lock)
         return self._write(f"{name}.pem", text + self._pem(cert))
+
+    def intermediate(self, name, days):
+        """An issuer that this one has signed. Its certificate is <name>.pem."""
+        below = Authority(self.folder, name)
+        below.cert = self._sign(below.name, below.key.public_key(), days, authority=True)
+        self._write(f"{name}.pem", self._pem(below.cert))
+        return below
 
     def issue_below(self, path):
         """A certificate that the one in this file has signed, although that is no authority."""
