@@ -26,14 +26,16 @@ static struct describe_quorum_response *mirror(struct krequest *r, int16_t error
 static void put_replicas(struct krequest *r, const struct quorum_answer *a,
                          struct describe_quorum_response_partition *p)
 {
+    const struct describe_quorum_request *q = r->msg;
     p->current_voters = krequest_make(r, &kmsg_describe_quorum_response_replica, a->replicas_n);
     p->observers = krequest_make(r, &kmsg_describe_quorum_response_replica, a->replicas_n);
     for (int32_t i = 0; i < a->replicas_n; i++) {
         const struct quorum_replica *x = &a->replicas[i];
         *(x->is_voter ? &p->current_voters[p->current_voters_n++]
                       : &p->observers[p->observers_n++]) =
-            (struct describe_quorum_response_replica){x->node_id, x->directory_id, x->offset,
-                                                      x->heard_ms, x->caught_up_ms};
+            (struct describe_quorum_response_replica){
+                x->node_id,  x->directory_id, x->offset,
+                x->heard_ms, x->caught_up_ms, q->include_roles && x->is_broker};
     }
 }
 

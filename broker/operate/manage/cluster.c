@@ -66,6 +66,11 @@ static void find_brokers(struct kmanage_cluster *op, const struct describe_clust
     for (int32_t i = 0; all && i < all->brokers_n; i++) {
         buf_put(&ids, &all->brokers[i].broker_id, sizeof(int32_t));
     }
+    for (int32_t i = 0; i < op->quorum.voters_n; i++) { // one may not have registered yet
+        if (op->quorum.nodes[i].is_broker && !op->quorum.nodes[i].is_down) {
+            buf_put(&ids, &op->quorum.nodes[i].id, sizeof(int32_t));
+        }
+    }
     for (int32_t i = 0; i < op->topics.topics_n; i++) {
         const struct kmanage_topic *t = &op->topics.topics[i];
         for (const struct kmanage_partition *p = t->partitions; p < t->partitions + t->partitions_n;

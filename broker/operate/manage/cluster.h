@@ -19,7 +19,7 @@ struct kmanage_disk {
 enum kmanage_broker_state {
     KMANAGE_UP,     // "up"
     KMANAGE_SILENT, // "silent": the cluster lists it, but it does not answer this client
-    KMANAGE_DOWN,   // "down": it is fenced, or only replicas name it
+    KMANAGE_DOWN,   // "down": it is fenced, or only replicas or its role name it
 };
 
 struct kmanage_broker {
@@ -49,6 +49,7 @@ struct kmanage_voter {
     int64_t lag;       // offsets behind the leader; -1: unknown
     int64_t silent_ms; // since the leader has heard from it; -1: unknown
     bool is_down;
+    bool is_broker;                               // it is known to have that role, too
     int64_t end_offset, fetched_at, caught_up_at; // -1: unknown
 };
 

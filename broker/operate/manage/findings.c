@@ -35,7 +35,7 @@ void kmanage_findings_add(struct kmanage_cluster *op, struct kmanage_finding f)
 void kmanage_findings_take(struct kmanage_cluster *op, int32_t broker,
                            const struct describe_log_dirs_response *r)
 {
-    for (int32_t i = 0; i < r->findings_n && i < KFINDINGS_MAX; i++) {
+    for (int32_t i = 0; i < r->findings_n && i < KFINDINGS_MAX + KFINDING_KINDS_MAX; i++) {
         const struct describe_log_dirs_response_finding *f = &r->findings[i];
         enum kmanage_verdict verdict = f->severity >= KFINDING_FAILING    ? KMANAGE_FAILING
                                        : f->severity == KFINDING_DEGRADED ? KMANAGE_DEGRADED

@@ -39,6 +39,7 @@ static void add_nodes(struct kmanage_quorum *op, const struct describe_quorum_re
             .end_offset = v[i].log_end_offset,
             .fetched_at = v[i].last_fetch_timestamp,
             .caught_up_at = v[i].last_caught_up_timestamp,
+            .is_broker = v[i].is_broker,
             .is_down = !leads && (v[i].log_end_offset < 0 || silent_ms > SILENT_MAX_MS)};
     }
     qsort(first, (size_t)n, sizeof(*first), by_id);
@@ -108,6 +109,7 @@ void kmanage_quorum_begin(struct kmanage_quorum *op)
     struct describe_quorum_request *q = KTASK_NEW(t, describe_quorum_request);
     q->topics = KTASK_NEW(t, describe_quorum_request_topic);
     q->topics_n = 1;
+    q->include_roles = true;
     q->topics->topic_name = SLICE_LIT("__cluster_metadata");
     q->topics->partitions = KTASK_NEW(t, describe_quorum_request_partition);
     q->topics->partitions_n = 1;

@@ -2,14 +2,27 @@
 //
 // Says what is wrong with a cluster. There is one sentence for each kind of problem, the worst
 // first, so that the summary stays one line however large the cluster is.
+#include "broker/base/findings.h"
 #include "broker/operate/manage/cluster.h"
 
-enum { PROBLEMS_MAX = 12, IDS_SHOWN_MAX = 8, FREE_PERCENT_MIN = 5 };
+enum { PROBLEMS_MAX = 12, IDS_SHOWN_MAX = 8 };
 
 static void add(struct kmanage_cluster *op, enum kmanage_verdict verdict, const char *text)
 {
     op->verdict = verdict > op->verdict ? verdict : op->verdict;
     op->problems[op->problems_n++] = text;
+}
+
+// A problem that follows from the answers is a finding, too: a DERIVED row of findings.def.
+static void derive(struct kmanage_cluster *op, const char *kind, enum kmanage_verdict verdict,
+                   const char *text)
+{
+    (void)kfinding_kind_of(kind);
+    add(op, verdict, text);
+    kmanage_findings_add(
+        op,
+        (struct kmanage_finding){
+            .kind = kind, .text = text, .verdict = verdict, .broker = -1, .is_in_summary = true});
 }
 
 static const char *counted(struct kmanage_cluster *op, int32_t n, const char *noun)
@@ -32,8 +45,8 @@ static void blame(struct culprits *c, bool is_guilty, int32_t id)
 }
 
 // "broker 3 is down", "brokers 1, 2 are down"
-static void add_culprits(struct kmanage_cluster *op, const struct culprits *c, const char *noun,
-                         const char *of_one, const char *of_many)
+static void add_culprits(struct kmanage_cluster *op, const char *kind, const struct culprits *c,
+                         const char *noun, const char *of_one, const char *of_many)
 {
     struct arena *mem = &op->task.mem;
     const char *ids = "";
@@ -44,19 +57,20 @@ static void add_culprits(struct kmanage_cluster *op, const struct culprits *c, c
         ids = arena_fmt(mem, "%s and %d more", ids, c->n - IDS_SHOWN_MAX);
     }
     if (c->n > 0) {
-        add(op, KMANAGE_DEGRADED,
-            arena_fmt(mem, "%s%s %s %s", noun, c->n > 1 ? "s" : "", ids,
-                      c->n > 1 ? of_many : of_one));
+        derive(op, kind, KMANAGE_DEGRADED,
+               arena_fmt(mem, "%s%s %s %s", noun, c->n > 1 ? "s" : "", ids,
+                         c->n > 1 ? of_many : of_one));
     }
 }
 
-static void judge_partitions(struct kmanage_cluster *op, enum kmanage_health h, const char *what)
+static void judge_partitions(struct kmanage_cluster *op, const char *kind, enum kmanage_health h,
+                             const char *what)
 {
     int32_t n = op->counts[h];
     if (n > 0) {
-        add(op, h == KMANAGE_UNDER_REPLICATED ? KMANAGE_DEGRADED : KMANAGE_FAILING,
-            arena_fmt(&op->task.mem, "%s %s %s", counted(op, n, "partition"), n > 1 ? "are" : "is",
-                      what));
+        derive(op, kind, h == KMANAGE_UNDER_REPLICATED ? KMANAGE_DEGRADED : KMANAGE_FAILING,
+               arena_fmt(&op->task.mem, "%s %s %s", counted(op, n, "partition"),
+                         n > 1 ? "are" : "is", what));
     }
 }
 
@@ -66,9 +80,10 @@ static void judge_control(struct kmanage_cluster *op)
     int16_t code = q->task.failure.code;
     bool is_hidden = code == KERR_UNSUPPORTED_VERSION || code == KERR_CLUSTER_AUTHORIZATION_FAILED;
     if (code ? !is_hidden : q->leader < 0) {
-        add(op, KMANAGE_FAILING, "the quorum of controllers has no leader that answers");
+        derive(op, "quorum_without_leader", KMANAGE_FAILING,
+               "the quorum of controllers has no leader that answers");
     } else if (op->controller < 0) {
-        add(op, KMANAGE_FAILING, "there is no controller");
+        derive(op, "no_controller", KMANAGE_FAILING, "there is no controller");
     }
 }
 
@@ -81,8 +96,8 @@ static void judge_nodes(struct kmanage_cluster *op)
         for (int32_t i = 0; i < b->disks_n; i++) {
             const struct kmanage_disk *d = &b->disks[i];
             has_failed |= d->has_failed;
-            is_full |=
-                d->free_bytes >= 0 && d->free_bytes < d->total_bytes / 100 * FREE_PERCENT_MIN;
+            is_full |= d->free_bytes >= 0 &&
+                       d->free_bytes < d->total_bytes / 100 * KFINDING_FREE_PERCENT_MIN;
         }
         unreached += b->state == KMANAGE_SILENT ? b->leaders : 0;
         blame(&down, b->state == KMANAGE_DOWN, b->id);
@@ -94,15 +109,16 @@ static void judge_nodes(struct kmanage_cluster *op)
         blame(&voters, op->quorum.nodes[i].is_down, op->quorum.nodes[i].id);
     }
     if (unreached > 0) {
-        add(op, KMANAGE_FAILING,
-            arena_fmt(&op->task.mem, "the leader of %s does not answer",
-                      counted(op, unreached, "partition")));
+        derive(op, "leader_silent", KMANAGE_FAILING,
+               arena_fmt(&op->task.mem, "the leader of %s does not answer",
+                         counted(op, unreached, "partition")));
     }
-    add_culprits(op, &down, "broker", "is down", "are down");
-    add_culprits(op, &silent, "broker", "does not answer", "do not answer");
-    add_culprits(op, &voters, "voter", "is down", "are down");
-    add_culprits(op, &failed, "broker", "has a failed disk", "have failed disks");
-    add_culprits(op, &full, "broker", "has a nearly full disk", "have nearly full disks");
+    add_culprits(op, "broker_down", &down, "broker", "is down", "are down");
+    add_culprits(op, "broker_silent", &silent, "broker", "does not answer", "do not answer");
+    add_culprits(op, "voter_down", &voters, "voter", "is down", "are down");
+    add_culprits(op, "disk_failed", &failed, "broker", "has a failed disk", "have failed disks");
+    add_culprits(op, "disk_nearly_full", &full, "broker", "has a nearly full disk",
+                 "have nearly full disks");
 }
 
 static bool is_first_of_kind(const struct kmanage_cluster *op, const struct kmanage_finding *f)
@@ -119,7 +135,7 @@ static void judge_findings(struct kmanage_cluster *op, enum kmanage_verdict verd
 {
     for (int32_t i = 0; i < op->findings_n; i++) {
         struct kmanage_finding *f = &op->findings[i];
-        if (f->verdict != verdict || !is_first_of_kind(op, f)) {
+        if (f->verdict != verdict || f->is_in_summary || !is_first_of_kind(op, f)) {
             continue;
         }
         f->is_in_summary = true;
@@ -138,11 +154,11 @@ void kmanage_cluster_judge(struct kmanage_cluster *op)
     op->problems_n = 0;
     op->verdict = KMANAGE_WELL;
     judge_control(op);
-    judge_partitions(op, KMANAGE_OFFLINE, "offline");
-    judge_partitions(op, KMANAGE_BELOW_MIN_ISR, "below min.insync.replicas");
+    judge_partitions(op, "partitions_offline", KMANAGE_OFFLINE, "offline");
+    judge_partitions(op, "below_min_isr", KMANAGE_BELOW_MIN_ISR, "below min.insync.replicas");
     judge_findings(op, KMANAGE_FAILING);
     judge_nodes(op);
-    judge_partitions(op, KMANAGE_UNDER_REPLICATED, "short of replicas");
+    judge_partitions(op, "under_replicated", KMANAGE_UNDER_REPLICATED, "short of replicas");
     judge_findings(op, KMANAGE_DEGRADED);
     op->summary = arena_fmt(mem, "%s, %s, %s", counted(op, op->brokers_n, "broker"),
                             counted(op, op->topics.topics_n, "topic"),
