@@ -135,7 +135,7 @@ def picture(page, directory):
     """The overview of three nodes, after a minute of load."""
     named = {"console.cluster.name": "shop"}
     with staged(page, directory, ["broker,controller"] * 3, named) as scene:
-        page.resize(1100, 696)
+        page.resize(1100, 726)
         scene.create(["orders", "payments", "shipments", "clicks"], 6, 3)
         kcat = ["kcat", "-q", "-b", scene.cluster.nodes[0].address]
         spread = ["-X", "sticky.partitioning.linger.ms=0"]
