@@ -83,9 +83,11 @@ def find_problems(alerts: list[Alert], findings: list[Finding]) -> list[str]:
     kinds = [f.kind for f in findings]
     names = kinds + [a.name for a in alerts]
     reported = kinds_in(r"kfindings_add\(\s*[^,;]+,\s*KIND", r"#define \w*FINDING\s+KIND")
+    unused = set(kinds) - reported - kinds_in(r"= \{KIND,")  # the latter are in tables
     named = {kind for a in alerts for kind in a.kinds}
     return [*(f"{name} has two rows" for name in sorted(set(names)) if names.count(name) > 1),
             *(f"{kind} needs a row" for kind in sorted((reported | named) - set(kinds))),
+            *(f"no node reports {kind}" for kind in sorted(unused)),
             *(f"{a.name} needs either a finding or ONLY_PROMETHEUS" for a in alerts
               if bool(a.kinds) == bool(a.only_prometheus))]
 

@@ -9,6 +9,7 @@
 #include "broker/metadata/rules.h"
 #include "broker/outbound/changes/to_brokers.h"
 #include "broker/replication/replica/removals.h"
+#include "broker/server/findings.h"
 #include "broker/server/parts.h"
 #include "broker/server/storeless.h"
 
@@ -99,6 +100,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     ktop_init(&b->top, b->env->now);
     krefusals_init(&b->handlers.refusals, b->env->seed);
     kheartbeats_init(b);
+    kbroker_findings_init(b);
 }
 
 enum err kbroker_new(struct env *env, const struct kbroker_parts *parts, struct kbroker **to)
@@ -145,6 +147,7 @@ void kbroker_free(struct kbroker **bp)
         kcluster_update_free(&n);
     }
     kmetrics_fini(b);
+    kbroker_findings_fini(b);
     kconsole_free(&b->console);
     kheartbeats_fini(b);
     ktop_fini(&b->top);

@@ -2,6 +2,7 @@
 //
 // The section of /metrics about the load: of the event loop, and of clients with their logins and
 // quotas.
+#include "broker/server/findings.h"
 #include "broker/server/metrics_page.h"
 
 static void put_loop(struct kbroker *b, struct kmetrics_page *p)
@@ -72,6 +73,7 @@ void kmetrics_put_load(struct kbroker *b, struct kmetrics_page *p)
 {
     put_loop(b, p);
     put_logins(b, p);
+    kbroker_findings_put_metrics(b, &p->prom);
     put_throttled(b, p);
     knode_put_connections(&p->prom, &b->net);
     prom_gauge(&p->prom, "reeve_broker_connections", "open connections of clients",

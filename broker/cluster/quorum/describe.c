@@ -112,6 +112,7 @@ static struct quorum_replica describe_controller(struct kquorum *q, int32_t id)
     struct quorum_replica r = {.node_id = id, .offset = -1, .heard_ms = -1, .caught_up_ms = -1};
     r = id == q->id ? up_to_date(q, id) : seen ? *seen : r;
     r.is_voter = kvoters_have(&q->member.voters, id);
+    r.is_broker = id == q->id ? q->set->is_broker : node && node->file.roles & KCOMMON_BROKER;
     r.directory_id = node ? node->directory_id : r.directory_id;
     return r;
 }

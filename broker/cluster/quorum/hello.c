@@ -21,6 +21,7 @@ struct hello_status khello_status(struct kquorum *q, struct arena *mem)
                              .standing = (int8_t)kquorum_standing(q),
                              .wants_vote = asks_for_vote && !m->was_voter,
                              .is_blank = m->view.is_blank,
+                             .certificates = q->findings.of_certificates,
                              .generation = q->generations.own,
                              .has_advanced = q->generations.has_advanced,
                              .leader_id =

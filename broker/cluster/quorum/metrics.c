@@ -60,6 +60,7 @@ void kquorum_metrics_publish(struct kquorum *q)
 static bool write_metrics(void *quorum, struct prom *p)
 {
     struct kquorum *q = quorum;
+    kquorum_findings_put_metrics(q, p);
     knode_put_quorum(p, &q->port, false);
     knode_put_raft(p, &q->port, q->port.leader, &q->metrics.meters, q->env->now);
     knode_put_connections(p, &q->net);

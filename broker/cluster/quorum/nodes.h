@@ -32,6 +32,7 @@ struct knode {
     int64_t started_ms;
     const struct kcontroller *pinned; // the settings' address, which is dialed instead; or NULL
     bool wants_vote;
+    int8_t certificates;      // as it has said last (findings.c)
     int64_t generation;       // as it has said last, if its process had taken it; else 0
     char cluster_id[128];     // as it has said last
     struct kcommon_file file; // the same

@@ -23,10 +23,12 @@
 //   voters.c      adds and removes a voter on request
 //   admin.c       serves settings, ACLs and the like with the handlers of a broker
 //   relay.c       the session of this node's broker
+//   findings.c    the findings of a node without a broker
 //   metrics.c     the counts of the metadata log, and metrics.listener of a node without a broker
 #pragma once
 
 #include "base/log_rate.h"
+#include "broker/base/tracker.h"
 #include "broker/cluster/quorum/admin.h"
 #include "broker/cluster/quorum/nodes.h"
 #include "broker/cluster/quorum/quorum.h"
@@ -371,6 +373,18 @@ void krelays_on_event(struct kquorum *q, const struct env_event *ev);
 void krelays_run(struct kquorum *q);
 void krelays_close(struct kquorum *q);
 
+// ---- findings.c
+
+struct kquorum_findings {
+    struct ktracker tracker;
+    struct ktimer timer;
+    int8_t of_certificates; // 1 + the severity of the worst one; 0: there is none
+};
+
+void kquorum_findings_init(struct kquorum *q);
+void kquorum_findings_on_hello(struct kquorum *q); // on every node
+void kquorum_findings_put_metrics(const struct kquorum *q, struct prom *p);
+
 // ---- metrics.c
 
 struct kquorum_metrics {
@@ -436,6 +450,7 @@ struct kquorum {
     struct kprogress progress;
     struct ktimer common_pause; // until the files of the voters may be proposed again
     struct kquorum_admin admin;
+    struct kquorum_findings findings;
     struct kquorum_metrics metrics;
 };
 

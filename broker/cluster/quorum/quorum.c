@@ -96,6 +96,7 @@ static enum err start_controller(struct kquorum *q)
         kadmit_init(q);
     }
     if (!e && !q->set->is_broker) {
+        kquorum_findings_init(q);
         kquorum_metrics_open(q);
     }
     return e || !q->files.has_membership ? e : kmember_start(q);

@@ -123,6 +123,8 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
     if (n) {
         n->report = report;
         n->wants_vote = s->wants_vote;
+        n->certificates = s->certificates;
+        kquorum_findings_on_hello(q);
         n->file = kcommon_decode(&(struct slice){s->common.p, s->common.n});
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
     }

@@ -14,6 +14,7 @@ import brokers
 import kshell
 import stores
 import yaml
+from certificates import Authority
 from cluster import Cluster
 from harness import REPO, free_port, poll_until
 from linked import Site, start
@@ -23,6 +24,7 @@ from tiered import TIERED, tier_defaults
 RULES = Path(REPO, "packaging/monitoring/reeve-broker-alerts.yml")
 DASHBOARD = Path(REPO, "packaging/monitoring/reeve-broker-dashboard.json")
 RULE_TESTS = Path(__file__).with_name("alerts_test.yml")
+UNCLEAN_ELECTIONS = "kafka_controller_controllerstats_uncleanleaderelections_total"
 SETTINGS = {"metrics.group.lag.interval.ms": 100, "num.partitions": 2,
             "default.replication.factor": 2, "offsets.topic.replication.factor": 2,
             "offsets.topic.num.partitions": 2, "share.coordinator.state.topic.num.partitions": 2,
@@ -127,9 +129,10 @@ def cases_of_findings(rule):
     summary = re.sub(r"\{\{ \$labels\.(\w+) }}", lambda m: labels[m[1]],
                      rule["annotations"]["summary"])
     fired = {"exp_labels": labels | rule["labels"], "exp_annotations": {"summary": summary}}
+    least = int(rule["expr"].split()[-1]) + 1
     gauge = 'reeve_broker_finding{{job="k",instance="a",kind="{}"}}'.format
     return [{"name": kind, "interval": "1m",
-             "input_series": [{"series": gauge(kind), "values": "0 1x60 0"},
+             "input_series": [{"series": gauge(kind), "values": f"0 {least}x60 {least - 1}"},
                               {"series": gauge("another"), "values": "3x62"}],
              "alert_rule_test": [
                  {"eval_time": "61m", "alertname": rule["alert"], "exp_alerts": [fired]},
@@ -220,6 +223,44 @@ def test_prometheus_watches_a_cluster(tmp_path):
         assert victim.id in busy["partitions"][0]["isr_nodes"]
         for node in (victim, survivor, controller):
             node.stop()
+
+
+def test_a_loss_and_a_certificate_that_expires_raise_alerts(tmp_path):
+    authority = Authority(tmp_path / "ca")
+    with cluster(tmp_path, ["broker,controller", "broker", "broker"],
+                 {"ssl.keystore.location": authority.issue("node")}) as c, \
+            Prometheus(tmp_path, c.nodes) as prometheus:
+        controller, ahead, behind = c.nodes
+        controller.properties["listeners"] += f",SSL://127.0.0.1:{free_port()}"
+        controller.properties["listener.security.protocol.map"] = \
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL"
+        c.start().wait_brokers_known()
+        shell = kshell.Shell(controller.address)
+        c.create("t", [[ahead.id, behind.id]], {"unclean.leader.election.enable": "true"})
+        shell.ok("status", "--wait", "30s")
+        prometheus.await_data(f"count({UNCLEAN_ELECTIONS} == 0) > 0")
+        assert "firing" not in prometheus.alerts().values()
+
+        authority.issue("node", days=(-365, 1))
+        behind.stop()
+        shell.ok("produce", "t", input="lost\n" * 990)
+        ahead.stop()
+        behind.start()
+        shell.ok("produce", "t", input="kept\n")
+        ahead.start()
+
+        def has_alerts():  # a look for a client spares the wait for the timer
+            shell.run("status")
+            return prometheus.alerts().items() >= {
+                "ReeveUncleanElection": "firing", "ReeveCertificateExpires": "firing",
+                "ReeveCertificateOverdue": "firing", "ReeveRecordsLost": "pending",
+                "ReeveRecordsSetAside": "pending"}.items()
+
+        c.wait(has_alerts, prometheus.alerts)
+        assert "[finding_began] files_aside: " in ahead.log(0)
+        authority.issue("node")
+        c.wait(lambda: shell.run("status") and "Certificate" not in str(prometheus.alerts()),
+               prometheus.alerts)
 
 
 def test_nodes_without_a_majority_of_controllers(tmp_path):
