@@ -41,7 +41,7 @@ void hello_print(const struct config *c, const struct net_addr *plain,
     if (plain->port) {
         address_fmt(plain, &where);
         buf_fmt(&where, "%s", reach(c, plain));
-        buf_fmt(&next, " Next: zkCli.sh -server ");
+        buf_fmt(&next, " Next: reeve -s ");
         fmt_here(plain, &next);
     }
     if (secure->port) {

@@ -122,7 +122,9 @@ enum err kconsole_settings_read(struct ksettings *s, struct buf *warnings, struc
 {
     struct kconsole_settings *c = &s->console;
     struct slice text = slice_trim(slice_str(s->console_text)), scheme = SLICE_NULL, host;
-    if (!s->is_broker || !text.n || ksetting_same_word(text, SLICE_LIT("off"))) {
+    bool is_off = ksetting_same_word(text, SLICE_LIT("off")) ||
+                  ksetting_same_word(text, SLICE_LIT("false")); // what YAML makes of `off`
+    if (!s->is_broker || !text.n || is_off) {
         return ERR_OK;
     }
     bool is_address = ksetting_read_address(text, &scheme, &host, &c->port);

@@ -59,7 +59,7 @@ def place(make_server):
         where = [path] if lines is not None else ["--data-dir", server.data_dir]
         server.command = lambda: [*IN_A_SPACE, harness.REEVE_BIN, *where, *args]
         server.start(wait=False)
-        harness.poll_until(lambda: "Next: zkCli" in server.stderr_text() or not server.alive(),
+        harness.poll_until(lambda: "Next: reeve" in server.stderr_text() or not server.alive(),
                            what=server.stderr_tail)
         start.said = server.stderr_text()
         ports = listens(server.pid)

@@ -271,6 +271,7 @@ static void test_settings(void **state)
         {TWO("SASL_PLAINTEXT") USERS "console.access=all", "deletes: 1"},
         {TWO("SASL_PLAINTEXT") USERS ACLS, "deletes: 1"},
         {"console.listener=OFF", "none"},
+        {"console.listener=false", "none"},
         {"console.listener=", "none"},
         {"console.listener=HTTP://[::1]:1 ", "at ::1 without logins"},
         {"console.listener=9180", "must be http://host:port"},
