@@ -101,6 +101,16 @@ def test_the_sample_of_the_debian_package(net):
 
 # ---- variables
 
+def test_a_single_node_on_the_usual_port_of_controllers_creates_topics(net):
+    node = net.add("kafka", {"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9093",
+                             "KAFKA_CREATE_TOPICS": "a:3:1, wrong/name:1:1,b:1:1:compact,"})
+    node.launch().wait_logged("Kafka Server started")
+    topics = json.loads(net.kcat("-b", "localhost:9093", "-L", "-J", inside=node))["topics"]
+    assert {t["topic"]: len(t["partitions"]) for t in topics} == {"a": 3, "b": 1}
+    assert "KAFKA_CREATE_TOPICS: wrong/name" in node.log()
+    assert "no effect" not in node.log()
+
+
 def test_no_variables_but_service_links(net):
     node = net.add("kafka", {
         "KAFKA_PORT": "tcp://10.0.0.9:9092", "KAFKA_PORT_9092_TCP_PORT": 9092, "KAFKA_HOME": "/",
