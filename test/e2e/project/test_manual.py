@@ -17,6 +17,7 @@ import collections
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import textwrap
 
@@ -152,6 +153,16 @@ def test_each_block_of_settings_has_a_label():
 def test_the_page_for_production_shows_the_file_of_init(recommended):
     shown = [block.text for block in blocks_of(TOP / "docs/operate/broker/production.md")]
     assert re.sub('user_admin=".*"', 'user_admin="PASSWORD"', recommended) in shown
+
+
+def test_the_installed_manual_has_no_dead_link(tmp_path):
+    shutil.copytree(TOP / "docs", tmp_path / "docs")
+    shutil.copy(TOP / "README.md", tmp_path)
+    subprocess.run([TOP / "tools/manual-links", tmp_path], check=True)
+    links = [page.parent / target for page in tmp_path.rglob("*.md")
+             for target in re.findall(r"\]\((?!http)([^)#\s]+)", page.read_text(encoding="utf-8"))]
+    assert len(links) > 500
+    assert not [link for link in links if not link.exists()]
 
 
 def test_each_alert_has_its_entry():
