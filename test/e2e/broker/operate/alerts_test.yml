@@ -614,3 +614,17 @@ tests:
       - {eval_time: 90m, alertname: ReeveMirrorSkippedRecords}
       - {eval_time: 143m, alertname: ReeveMirrorSkippedRecords}
       - {eval_time: 163m, alertname: ReeveMirrorSkippedRecords, exp_alerts: *skipped}
+
+  - name: a scanner fails a few handshakes, and later a client keeps failing
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_failed_handshakes_total{job="k",instance="a"}'
+        values: 0 100x19 100+60x20
+    alert_rule_test:
+      - {eval_time: 18m, alertname: ReeveHandshakesFail}
+      - eval_time: 40m
+        alertname: ReeveHandshakesFail
+        exp_alerts:
+          - exp_labels: {job: k, instance: a, severity: warning}
+            exp_annotations:
+              summary: TLS handshakes with a keep failing
