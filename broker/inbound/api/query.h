@@ -11,6 +11,7 @@
 
 #include <stdatomic.h>
 
+#include "broker/base/event_box.h"
 #include "broker/base/findings.h"
 #include "broker/wire/kmsg.h"
 #include "env.h"
@@ -42,6 +43,7 @@ struct kquorum_port {
     _Atomic bool is_unreachable; // no other voter has been able to dial this one
     _Atomic bool is_excluded;    // the other controllers have another history
     struct kquorum_log log;
+    struct kevent_box events; // of the controller listener, for the broker's timeline
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;
     _Atomic int64_t keys_fetched_ns;

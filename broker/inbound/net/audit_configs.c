@@ -127,6 +127,9 @@ void kaudit_alter_configs(struct krequest *r, const struct alter_configs_request
 {
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct alter_configs_request_resource *from = &q->resources[i];
+        if (from->configs_n > KLIMIT_CHANGES) {
+            continue; // It is refused.
+        }
         struct resource x = resource_of(r, from->resource_type, from->resource_name);
         for (int32_t k = 0; k < from->configs_n; k++) {
             note_key(&x, from->configs[k].name, from->configs[k].value, "=");
@@ -149,6 +152,9 @@ void kaudit_incremental_alter_configs(struct krequest *r,
 {
     for (int32_t i = 0; i < q->resources_n; i++) {
         const struct incremental_alter_configs_request_resource *from = &q->resources[i];
+        if (from->configs_n > KLIMIT_CHANGES) {
+            continue; // It is refused.
+        }
         struct resource x = resource_of(r, from->resource_type, from->resource_name);
         for (int32_t k = 0; k < from->configs_n; k++) {
             const struct incremental_alter_configs_request_config *c = &from->configs[k];

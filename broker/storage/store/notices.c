@@ -1,18 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/store/notices.h"
 
-#include <stdatomic.h>
-
 #include "broker/storage/log/dir.h"
 #include "broker/storage/store/store.h"
-
-enum { WAITING_MAX = 1000 }; // further events are only in the log
-
-struct knotice {
-    struct knotice *link; // to the one before it, until take_all() turns the list round
-    struct kevent event;
-    uint8_t text[]; // of its slices
-};
 
 static void take(void *store, enum plog_notice notice, const char *topic, const char *text)
 {
@@ -27,19 +17,9 @@ static void take(void *store, enum plog_notice notice, const char *topic, const 
                        .object = slice_str(topic),
                        .text = slice_str(text)};
     kevent_log(&s->env->log, &e);
-    if (!kevent_is_recorded(e.kind) || s->notices.n >= WAITING_MAX) {
-        return;
+    if (kevent_is_recorded(e.kind)) {
+        kevent_box_put(&s->events, &e);
     }
-    s->notices.n++;
-    e.text.n = e.text.n < KEVENT_TEXT_MAX ? e.text.n : KEVENT_TEXT_MAX;
-    struct knotice *x = mem_alloc(sizeof(*x) + e.object.n + e.text.n);
-    e.object.p = memcpy(x->text, topic, e.object.n);
-    e.text.p = memcpy(x->text + e.object.n, text, e.text.n);
-    x->event = e;
-    struct knotice *link = s->notices.latest;
-    do {
-        x->link = link;
-    } while (!atomic_compare_exchange_weak(&s->notices.latest, &link, x));
 }
 
 void knotices_init(struct kstore *s)
@@ -49,35 +29,10 @@ void knotices_init(struct kstore *s)
     }
 }
 
-// Returns the waiting notices, the oldest first.
-static struct knotice *take_all(struct knotices *all)
-{
-    struct knotice *first = NULL;
-    for (struct knotice *x = atomic_exchange(&all->latest, NULL), *next; x; x = next) {
-        next = x->link;
-        x->link = first;
-        first = x;
-        all->n--;
-    }
-    return first;
-}
-
-void knotices_turn(struct kstore *s)
-{
-    for (struct knotice *x = s->notices.n ? take_all(&s->notices) : NULL, *next; x; x = next) {
-        next = x->link;
-        kevent_record(s->loop, &x->event);
-        mem_free(x);
-    }
-}
-
 void knotices_fini(struct kstore *s)
 {
     for (size_t i = 0; i < s->dirs_n; i++) {
         s->dirs[i]->notices = (struct plog_notice_sink){0};
     }
-    for (struct knotice *x = take_all(&s->notices), *next; x; x = next) {
-        next = x->link;
-        mem_free(x);
-    }
+    kevent_box_fini(&s->events);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/store/store.h"
+#include "broker/storage/store/notices.h"
 
 #include "base/mem.h"
 #include "broker/config/log_dirs.h"
@@ -142,7 +143,7 @@ void kstore_turn(struct kstore *s)
     ksyncs_turn(s);
     ktour_turn(s, &s->cleaner.tour);
     kmoves_turn(s);
-    knotices_turn(s);
+    kevent_box_deliver(&s->events, s->loop);
     kqueues_turn(s); // so that the journals know of the appends that begin
     kjournals_turn(s);
     kqueues_turn(s);

@@ -15,12 +15,12 @@
 #pragma once
 
 #include "base/log_rate.h"
+#include "broker/base/event_box.h"
 #include "broker/base/loop.h"
 #include "broker/config/settings.h"
 #include "broker/storage/folders/trash.h"
 #include "broker/storage/store/internal.h"
 #include "broker/storage/store/moves.h"
-#include "broker/storage/store/notices.h"
 
 struct kstore {
     struct env *env;
@@ -50,8 +50,8 @@ struct kstore {
     struct kspace space;
     struct kstamps stamps;
     struct kmoves moves;
-    struct knotices notices;
-    struct plog_trash trash; // only for the log lane
+    struct kevent_box events; // of jobs
+    struct plog_trash trash;  // only for the log lane
     struct {
         struct ktimer timer;
         struct ktour tour;
