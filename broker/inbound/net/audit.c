@@ -18,6 +18,7 @@ enum {
     IDS_MAX = 20,
     PORTION = 64, // changes in a round
     PAUSE_MS = 2,
+    PENDING_MS = 1000,
     ROOM_BYTES = 16 << 20,  // of one audit, for old values
     QUEUE_BYTES = 64 << 20, // beyond them there are no pauses
 };
@@ -54,6 +55,8 @@ struct kaudit {
     const char *principal, *address;
     struct change *changes, *latest;
     struct knames results;
+    struct kloop *loop;
+    struct ktimer pending; // runs from the request to its response
 };
 
 // The connection may be gone when the response is ready.
@@ -62,6 +65,7 @@ static struct kaudit *audit_of(struct krequest *r)
     if (!r->audit) {
         struct kprincipal who = krequest_principal(r);
         struct kaudit *a = r->audit = mem_zalloc(sizeof(*a));
+        a->loop = r->net->loop;
         knames_init(&a->results, r->net->env->seed);
         a->principal = arena_fmt(&a->mem, "User:%s", who.user);
         a->address = arena_fmt(&a->mem, "%s", who.host);
@@ -77,6 +81,7 @@ void kaudit_expect(struct krequest *r)
 void kaudit_free(struct kaudit **a)
 {
     if (*a) {
+        kloop_cancel((*a)->loop, &(*a)->pending);
         knames_fini(&(*a)->results);
         arena_fini(&(*a)->mem);
         mem_free(*a);
@@ -201,6 +206,29 @@ static bool only_validates(const struct krequest *r)
     return only && *only;
 }
 
+// A node that crashes before it responds would leave no trace of the request.
+static void on_pending(void *request)
+{
+    const struct krequest *r = request;
+    const struct kaudit *a = r->audit;
+    const struct change *first = NULL;
+    int32_t n = 0;
+    for (const struct change *c = a->changes; c; c = c->next) {
+        first = first || !c->items ? first : c;
+        n += c->items != NULL;
+    }
+    if (first) {
+        kevent_report(a->loop,
+                      (struct kevent){.kind = KEVENT_change_pending,
+                                      .principal = slice_str(a->principal),
+                                      .address = slice_str(a->address),
+                                      .object_type = slice_str(first->object_type),
+                                      .object = first->object},
+                      "no result yet for change 1 of %d in the request %s: %.*s %s", n,
+                      r->api->name, TEXT_MAX, a->principal, first->does);
+    }
+}
+
 // A controller authorizes a request again if it had to wait for the metadata.
 void kaudit_begin(struct krequest *r)
 {
@@ -217,6 +245,8 @@ void kaudit_begin(struct krequest *r)
 #include "broker/inbound/net/audit.def"
     if (r->audit) {
         kmemory_hold(r, r->audit->bytes);
+        ktimer_init(&r->audit->pending, on_pending, r);
+        kloop_after(r->net->loop, &r->audit->pending, PENDING_MS);
     }
 }
 
@@ -417,6 +447,7 @@ void kaudit_end(struct krequest *r, const void *response)
     struct kaudit *a = r->audit;
     struct kaudits *all = &r->net->loggers.audits;
     const int16_t *error = field_in(r->api->response, response, "error_code");
+    kloop_cancel(a->loop, &a->pending);
     read_results(r, r->api->response, response, (struct place){.number = KAUDIT_NONE});
 #define BEFORE(name)
 #define AFTER(name)                               \

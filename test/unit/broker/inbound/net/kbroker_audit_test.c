@@ -132,7 +132,10 @@ static void test_only_what_may_have_happened_is_reported(void **state)
     uint32_t c = krig_connect(r);
     ask_to_configure(r, c, KCONFIG_OF_TOPIC, "t", "retention.ms", "7", false);
     krig_disconnect(r, c); // which does not hide who it was
-    krig_pass_ms(r, KPENDING_TIMEOUT_MS + 1);
+    krig_pass_ms(r, 1000);
+    assert_logged(r, "[change_pending");
+    assert_logged(r, "User:ANONYMOUS changes the settings of topic t\n");
+    krig_pass_ms(r, KPENDING_TIMEOUT_MS);
     assert_logged(r,
                   " \"User:ANONYMOUS\"] timed out, but may have happened: User:ANONYMOUS changes "
                   "the settings of topic t: retention.ms=7 (was retention.ms unset)");
