@@ -8,6 +8,7 @@
 #include "broker/base/update.h"
 #include "broker/inbound/monitor/monitor.h"
 #include "broker/inbound/monitor/node_metrics.h"
+#include "broker/metadata/links.h"
 
 struct kbroker;
 
@@ -25,6 +26,11 @@ struct kmetrics_cursor {
         int64_t producers, lag_max, to_compact;
         double dirty_max;
     } replicas; // the first section counts them
+    struct kmetrics_link {
+        uint64_t key; // 0: unused
+        int64_t lag, lag_ms, skipped, troubles;
+        int32_t mirrors[KMIRROR_STATES];
+    } links[KLIMIT_LINKS + 1]; // the last one is for links that are replaced during a page
 };
 
 struct kmetrics {

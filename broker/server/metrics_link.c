@@ -2,8 +2,10 @@
 //
 // The part of /metrics that is about links. Only a cluster with a link has it. No label names a
 // topic, so the limit of links bounds the samples.
-#include "broker/metadata/links.h"
+#include "base/hash.h"
 #include "broker/server/metrics_page.h"
+
+enum { MIRROR_COST = 2 * KMETRICS_SAMPLE_COST }; // of reading its state from the metadata
 
 enum { LAG_RECORDS, LAG_SECONDS, BYTES, SKIPPED, TROUBLES, PAUSED, FAMILIES };
 
@@ -21,33 +23,67 @@ static const struct {
                   "partitions and other parts of the link that are failing"},
     [PAUSED] = {"reeve_broker_link_paused", "gauge", "1 while the link is paused"}};
 
-struct figures {
-    double v[FAMILIES];
-    int32_t mirrors[KMIRROR_STATES];
-};
+// ---- the tally
 
-static void add_partition(double *v, const struct describe_links_partition *p, bool is_copying)
+// Links are known by a hash of their name, because they may be deleted between two parts.
+static struct kmetrics_link *tally_of(struct kmetrics_page *p, struct slice link)
 {
-    v[SKIPPED] += (double)p->skipped;
-    v[TROUBLES] += p->trouble.p != NULL;
-    if (is_copying) {
-        double seconds = (double)p->lag_ms / 1000;
-        v[LAG_RECORDS] += p->source_end > p->end ? (double)(p->source_end - p->end) : 0;
-        v[LAG_SECONDS] = seconds > v[LAG_SECONDS] ? seconds : v[LAG_SECONDS];
+    uint64_t key = hash_bytes(p->b->env->seed, link) | 1;
+    for (struct kmetrics_link *l = p->at->links; l < p->at->links + KLIMIT_LINKS; l++) {
+        if (!l->key || l->key == key) {
+            l->key = key;
+            return l;
+        }
+    }
+    return &p->at->links[KLIMIT_LINKS];
+}
+
+static void tally_partition(struct kmetrics_page *p, struct kreplica *of, size_t what)
+{
+    (void)what;
+    struct kmirror m = kmirror_of(&p->b->meta, of->copy ? of->topic : NULL);
+    p->cost += MIRROR_COST;
+    if (!m.state || of->topic->image->deleting) {
+        return;
+    }
+    struct describe_links_partition is = kmirrors_describe_partition(of);
+    struct kmetrics_link *n = tally_of(p, m.link);
+    n->skipped += is.skipped;
+    n->troubles += is.trouble.p != NULL;
+    if (m.state == KMIRROR_COPYING) {
+        n->lag += is.source_end > is.end ? is.source_end - is.end : 0;
+        n->lag_ms = is.lag_ms > n->lag_ms ? is.lag_ms : n->lag_ms;
     }
 }
 
-static struct figures figures_of(const struct describe_links_link *l)
+static void tally_topic(struct kmetrics_page *p, const struct ktopic *t, size_t what)
 {
-    struct figures f = {
-        .v = {[BYTES] = (double)l->bytes, [TROUBLES] = l->troubles_n, [PAUSED] = l->is_paused}};
-    for (const struct describe_links_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
-        f.mirrors[m->state]++;
-        for (int32_t i = 0; i < m->partitions_n; i++) {
-            add_partition(f.v, &m->partitions[i], m->state == KMIRROR_COPYING);
-        }
+    (void)what;
+    struct kmirror m = kmirror_of(&p->b->meta, t);
+    p->cost += MIRROR_COST;
+    if (m.state && !t->image->deleting) {
+        tally_of(p, m.link)->mirrors[m.state]++;
     }
-    return f;
+}
+
+bool kmetrics_tally_links(struct kbroker *b, struct kmetrics_page *p, size_t what)
+{
+    return !b->meta.entities.links_n ||
+           kmetrics_visit(p, (struct kmetrics_visitor){tally_partition, tally_topic}, what);
+}
+
+// ---- the samples
+
+static double value_of(const struct describe_links_link *l, const struct kmetrics_link *n,
+                       size_t what)
+{
+    const double all[FAMILIES] = {[LAG_RECORDS] = (double)n->lag,
+                                  [LAG_SECONDS] = (double)n->lag_ms / 1000,
+                                  [BYTES] = (double)l->bytes,
+                                  [SKIPPED] = (double)n->skipped,
+                                  [TROUBLES] = (double)(n->troubles + l->troubles_n),
+                                  [PAUSED] = l->is_paused};
+    return all[what];
 }
 
 void kmetrics_put_links(struct kbroker *b, struct kmetrics_page *page)
@@ -56,16 +92,13 @@ void kmetrics_put_links(struct kbroker *b, struct kmetrics_page *page)
     static const char mirrors[] = "reeve_broker_link_mirrors";
     struct arena mem = {0};
     struct buf labels = {0};
-    const struct describe_links_response *r = kkeeper_describe(&b->keeper, SLICE_NULL, &mem);
-    struct figures *all = arena_alloc(&mem, (size_t)r->links_n * sizeof(*all));
-    for (int32_t i = 0; i < r->links_n; i++) {
-        all[i] = figures_of(&r->links[i]);
-    }
+    const struct describe_links_response *r = kkeeper_describe_links(&b->keeper, SLICE_NULL, &mem);
     for (size_t what = 0; r->links_n && what < FAMILIES; what++) {
         (void)prom_family(p, families[what].name, families[what].type, families[what].help);
         for (int32_t i = 0; i < r->links_n; i++) {
             prom_put_label(&labels, "link", r->links[i].name);
-            prom_sample(p, families[what].name, &labels, all[i].v[what]);
+            prom_sample(p, families[what].name, &labels,
+                        value_of(&r->links[i], tally_of(page, r->links[i].name), what));
         }
     }
     if (r->links_n) {
@@ -75,7 +108,7 @@ void kmetrics_put_links(struct kbroker *b, struct kmetrics_page *page)
         for (enum kmirror_state s = KMIRROR_CREATING; s < KMIRROR_STATES; s++) {
             prom_put_label(&labels, "link", r->links[i].name);
             prom_put_label(&labels, "state", slice_str(kmirror_state_name(s)));
-            prom_sample(p, mirrors, &labels, all[i].mirrors[s]);
+            prom_sample(p, mirrors, &labels, tally_of(page, r->links[i].name)->mirrors[s]);
         }
     }
     buf_fini(&labels);

@@ -17,10 +17,9 @@ static bool pause_at(struct kmetrics_page *p, const struct ktopic *t, int32_t pa
     return false;
 }
 
-bool kmetrics_visit(struct kbroker *b, struct kmetrics_page *p, struct kmetrics_visitor v,
-                    size_t what)
+bool kmetrics_visit(struct kmetrics_page *p, struct kmetrics_visitor v, size_t what)
 {
-    const struct ktopics *all = &b->meta.topics;
+    const struct ktopics *all = &p->b->meta.topics;
     struct slice paused = buf_slice(&p->at->topic);
     for (size_t i = paused.n ? ktopics_rank(all, paused) : 0; i < all->table.n; i++) {
         const struct ktopic *t = all->by_name[i];
@@ -45,7 +44,7 @@ bool kmetrics_visit(struct kbroker *b, struct kmetrics_page *p, struct kmetrics_
     return true;
 }
 
-// The tally comes first, because other sections show its results.
+// A tally comes before the sections that show its results.
 static const struct section {
     kmetrics_section *put;
     kmetrics_long_section *put_family;
@@ -57,6 +56,7 @@ static const struct section {
                 {.put = kmetrics_put_coordinators},
                 {.put = kmetrics_put_lag},
                 {.put = kmetrics_put_store},
+                {.put_family = kmetrics_tally_links, .families = 1},
                 {.put = kmetrics_put_links},
                 {.put_family = kmetrics_put_partitions, .families = KMETRICS_PARTITION_NAMES},
                 {.put_family = kmetrics_put_tiers, .families = KMETRICS_TIER_NAMES},
@@ -85,7 +85,7 @@ static bool put_section(struct kbroker *b, struct kmetrics_page *p, const struct
 bool kmetrics_write_part(struct kbroker *b, struct prom *to)
 {
     struct kmetrics_cursor *at = &b->metrics.cursor;
-    struct kmetrics_page p = {.prom = *to, .at = at};
+    struct kmetrics_page p = {.b = b, .prom = *to, .at = at};
     if (at->section == SECTIONS) {
         *at = (struct kmetrics_cursor){.topic = at->topic};
     }

@@ -12,6 +12,7 @@
 enum { KMETRICS_SAMPLE_COST = 16, KMETRICS_PART_COST = 4096 * KMETRICS_SAMPLE_COST };
 
 struct kmetrics_page {
+    struct kbroker *b;
     struct prom prom;
     struct buf labels; // of the next sample
     struct kmetrics_cursor *at;
@@ -27,8 +28,7 @@ struct kmetrics_visitor {
 };
 
 // Goes on where the section has paused. False: the part is full.
-bool kmetrics_visit(struct kbroker *b, struct kmetrics_page *p, struct kmetrics_visitor v,
-                    size_t what);
+bool kmetrics_visit(struct kmetrics_page *p, struct kmetrics_visitor v, size_t what);
 
 static inline bool kmetrics_section_begins(const struct kmetrics_page *p)
 {
@@ -41,6 +41,7 @@ enum { KMETRICS_PARTITION_NAMES = 10, KMETRICS_TIER_NAMES = 6 };
 
 typedef bool kmetrics_long_section(struct kbroker *b, struct kmetrics_page *p, size_t what);
 kmetrics_long_section kmetrics_tally, kmetrics_put_traffic, kmetrics_put_partitions; // _topics.c
+kmetrics_long_section kmetrics_tally_links;                                          // _link.c
 kmetrics_long_section kmetrics_put_tiers;                                            // _tier.c
 
 // ---- sections that are written at once

@@ -61,7 +61,7 @@ bool kmetrics_put_tiers(struct kbroker *b, struct kmetrics_page *p, size_t what)
     if (kmetrics_section_begins(p)) {
         (void)prom_family(&p->prom, names[what], "gauge", NULL);
     }
-    return kmetrics_visit(b, p, (struct kmetrics_visitor){add_replica, put_topic}, what);
+    return kmetrics_visit(p, (struct kmetrics_visitor){add_replica, put_topic}, what);
 }
 
 // ---- for the broker

@@ -76,7 +76,8 @@ static void tally(struct kmetrics_page *p, struct kreplica *of, size_t what)
 
 bool kmetrics_tally(struct kbroker *b, struct kmetrics_page *p, size_t what)
 {
-    return kmetrics_visit(b, p, (struct kmetrics_visitor){.on_replica = tally}, what);
+    (void)b;
+    return kmetrics_visit(p, (struct kmetrics_visitor){.on_replica = tally}, what);
 }
 
 // ---- for each topic
@@ -108,7 +109,7 @@ bool kmetrics_put_traffic(struct kbroker *b, struct kmetrics_page *p, size_t wha
     if (kmetrics_section_begins(p)) {
         prom_counter(&p->prom, traffic_names[what], NULL, (double)b->replicas.traffic[what]);
     }
-    return kmetrics_visit(b, p, (struct kmetrics_visitor){.on_topic = put_topic}, what);
+    return kmetrics_visit(p, (struct kmetrics_visitor){.on_topic = put_topic}, what);
 }
 
 // ---- for each partition
@@ -152,5 +153,5 @@ bool kmetrics_put_partitions(struct kbroker *b, struct kmetrics_page *p, size_t 
     if (kmetrics_section_begins(p)) {
         (void)prom_family(&p->prom, partition_names[what], "gauge", NULL);
     }
-    return kmetrics_visit(b, p, (struct kmetrics_visitor){.on_replica = put_partition}, what);
+    return kmetrics_visit(p, (struct kmetrics_visitor){.on_replica = put_partition}, what);
 }

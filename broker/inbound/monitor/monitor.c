@@ -8,7 +8,8 @@
 
 enum { TICK_MS = 100, PAUSE_MS = 1, MEASURE_MS = 250, IDLE_MS = 60000, BODY_MAX = 1024 };
 enum { SEND_BYTES = 1024 * 1024 }; // to all readers at a time
-enum { PAGES_MAX = 3 };            // complete ones that slow readers keep in memory
+enum { FREE_BYTES = 8 * SEND_BYTES };
+enum { PAGES_MAX = 3 }; // complete ones that slow readers keep in memory
 
 static void answer(struct kmonitor *m, uint32_t conn, int status, struct slice body, uint64_t more)
 {
@@ -21,22 +22,43 @@ static void answer(struct kmonitor *m, uint32_t conn, int status, struct slice b
 
 // ---- sending a page
 
-static void release(struct kmonitor_page **pagep)
+static void free_pages(struct kmonitor *m, size_t bytes_max)
+{
+    for (size_t bytes = 0; m->unused && bytes < bytes_max;) {
+        struct kmonitor_page *page = m->unused;
+        if (page->n) {
+            bytes += page->parts[--page->n].n;
+            buf_fini(&page->parts[page->n]);
+        } else {
+            m->unused = page->next;
+            mem_free(page->parts);
+            mem_free(page);
+        }
+    }
+}
+
+static void on_next_free(void *monitor)
+{
+    struct kmonitor *m = monitor;
+    free_pages(m, FREE_BYTES);
+    if (m->unused) {
+        kloop_after(m->loop, &m->next_free, PAUSE_MS);
+    }
+}
+
+static void release(struct kmonitor *m, struct kmonitor_page **pagep)
 {
     struct kmonitor_page *page = *pagep;
     if (page && --page->users == 0) {
-        while (page->n) {
-            buf_fini(&page->parts[--page->n]);
-        }
-        mem_free(page->parts);
-        mem_free(page);
+        page->next = m->unused;
+        m->unused = page;
     }
     *pagep = NULL;
 }
 
 static void drop_reader(struct kmonitor *m, size_t i)
 {
-    release(&m->readers[i].page);
+    release(m, &m->readers[i].page);
     memmove(&m->readers[i], &m->readers[i + 1], (--m->readers_n - i) * sizeof(*m->readers));
 }
 
@@ -75,7 +97,7 @@ static void end_page(struct kmonitor *m)
             answer(m, m->readers[i].conn, 200, SLICE_NULL, m->page->bytes);
         }
     }
-    release(&m->page);
+    release(m, &m->page);
     m->state = KMONITOR_IDLE;
     while (count_pages(m) > PAGES_MAX) {
         http_break(m->http, m->readers[0].conn);
@@ -228,6 +250,7 @@ static void on_timer(void *monitor)
 {
     struct kmonitor *m = monitor;
     http_on_tick(m->http);
+    on_next_free(m);
     serve_requests(m);
     kloop_after(m->loop, &m->timer, TICK_MS);
 }
@@ -262,6 +285,7 @@ void kmonitor_open(struct kmonitor *m, const struct ksettings *set)
         return;
     }
     ktimer_init(&m->next_part, on_next_part, m);
+    ktimer_init(&m->next_free, on_next_free, m);
     ktimer_init(&m->next_send, on_next_send, m);
     ktimer_init(&m->timer, on_timer, m);
     kloop_after(m->loop, &m->timer, TICK_MS);
@@ -270,10 +294,11 @@ void kmonitor_open(struct kmonitor *m, const struct ksettings *set)
 static void drop_pages(struct kmonitor *m)
 {
     m->state = KMONITOR_IDLE;
-    release(&m->page);
+    release(m, &m->page);
     while (m->readers_n) {
         drop_reader(m, m->readers_n - 1);
     }
+    free_pages(m, SIZE_MAX);
 }
 
 void kmonitor_close(struct kmonitor *m)

@@ -20,7 +20,8 @@ struct kmonitor_page {
     struct buf *parts;
     size_t n, cap;
     uint64_t bytes;
-    size_t users; // its readers, and the monitor until the page is complete
+    struct kmonitor_page *next; // in `unused`
+    size_t users;               // its readers, and the monitor until the page is complete
 };
 
 struct kmonitor_reader {
@@ -41,9 +42,10 @@ struct kmonitor {
     void *owner;
 
     struct http *http; // NULL: nobody reads metrics
-    struct ktimer timer, next_part, next_send;
+    struct ktimer timer, next_part, next_send, next_free;
     enum { KMONITOR_IDLE, KMONITOR_MEASURING, KMONITOR_WRITING } state;
     struct kmonitor_page *page;      // NULL in the state IDLE
+    struct kmonitor_page *unused;    // these are freed in parts, too
     struct kmonitor_reader *readers; // oldest first
     size_t readers_n, readers_cap;
     struct env_job job;

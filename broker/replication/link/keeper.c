@@ -230,8 +230,8 @@ void kkeeper_on_metadata(struct kkeeper *k, const struct kmetadata_delta *d)
     k->is_stale |= d->controller || d->became_ready || (e && klinks_own_path(e->name.name));
 }
 
-struct describe_links_response *kkeeper_describe(const struct kkeeper *k, struct slice link,
-                                                 struct arena *mem)
+struct describe_links_response *kkeeper_describe_links(const struct kkeeper *k, struct slice link,
+                                                       struct arena *mem)
 {
     struct describe_links_response *r = kmirrors_describe(k->mirrors, link, mem);
     for (struct describe_links_link *to = r->links; to < r->links + r->links_n; to++) {
@@ -244,6 +244,14 @@ struct describe_links_response *kkeeper_describe(const struct kkeeper *k, struct
             }
         }
     }
+    return r;
+}
+
+struct describe_links_response *kkeeper_describe(const struct kkeeper *k, struct slice link,
+                                                 struct arena *mem)
+{
+    struct describe_links_response *r = kkeeper_describe_links(k, link, mem);
+    kmirrors_add_mirrors(k->mirrors, mem, r);
     return r;
 }
 

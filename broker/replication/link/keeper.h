@@ -21,7 +21,9 @@ void kkeeper_fini(struct kkeeper *k);
 void kkeeper_on_metadata(struct kkeeper *k, const struct kmetadata_delta *d);
 void kkeeper_run(struct kkeeper *k); // in each round; during a stop it ends everything
 bool kkeeper_is_closed(const struct kkeeper *k);
-// kmirrors_describe(), with the troubles of each link.
+// kmirrors_describe(), with the troubles of each link. The second adds their mirrors.
+struct describe_links_response *kkeeper_describe_links(const struct kkeeper *k, struct slice link,
+                                                       struct arena *mem);
 struct describe_links_response *kkeeper_describe(const struct kkeeper *k, struct slice link,
                                                  struct arena *mem);
 

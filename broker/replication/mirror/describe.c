@@ -39,6 +39,19 @@ static void put_settled(const struct kcopy *c, struct describe_links_partition *
     }
 }
 
+struct describe_links_partition kmirrors_describe_partition(const struct kreplica *p)
+{
+    const struct kcopy *c = p->copy;
+    struct describe_links_partition to = {.index = p->index,
+                                          .end = p->core.high_watermark,
+                                          .source_end = c->source_end,
+                                          .lag_ms = lag_ms_of(c),
+                                          .skipped = c->skip.count,
+                                          .trouble = slice_str(c->trouble)};
+    put_settled(c, &to);
+    return to;
+}
+
 static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct arena *mem,
                        struct describe_links_mirror *to)
 {
@@ -52,16 +65,10 @@ static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct a
     to->partitions = arena_alloc(mem, (size_t)t->replicas_n * sizeof(*to->partitions));
     for (int32_t i = 0; i < t->replicas_n; i++) {
         const struct kreplica *p = t->replicas[i];
-        const struct kcopy *c = p ? p->copy : NULL;
-        if (c) {
-            to->partitions[to->partitions_n] = (struct describe_links_partition){
-                .index = i,
-                .end = p->core.high_watermark,
-                .source_end = c->source_end,
-                .lag_ms = lag_ms_of(c),
-                .skipped = c->skip.count,
-                .trouble = arena_copy(mem, slice_str(c->trouble))};
-            put_settled(c, &to->partitions[to->partitions_n++]);
+        if (p && p->copy) {
+            struct describe_links_partition *one = &to->partitions[to->partitions_n++];
+            *one = kmirrors_describe_partition(p);
+            one->trouble = arena_copy(mem, one->trouble);
         }
     }
 }
@@ -87,13 +94,18 @@ static void put_link(const struct kmirrors *all, const struct klink_conf *c, str
     for (int32_t i = 0; i < settings.own_n; i++) {
         to->settings[i] = (struct link_setting){settings.own[i].key, settings.own[i].value};
     }
-    to->mirrors = arena_alloc(mem, all->meta->entities.links_n * sizeof(*to->mirrors));
 }
 
-// One pass serves all links, because each scrape of the metrics describes them.
-static void put_mirrors(const struct kmirrors *all, struct arena *mem,
-                        struct describe_links_response *r)
+// One pass serves all links.
+void kmirrors_add_mirrors(const struct kmirrors *all, struct arena *mem,
+                          struct describe_links_response *r)
 {
+    if (!r->links_n) {
+        return;
+    }
+    for (struct describe_links_link *to = r->links; to < r->links + r->links_n; to++) {
+        to->mirrors = arena_alloc(mem, all->meta->entities.links_n * sizeof(*to->mirrors));
+    }
     for (const struct slice *name = klinks_list(all->meta, KMIRRORS_FOLDER, mem); name->p; name++) {
         const struct ktopic *t = ktopics_get(&all->meta->topics, *name);
         struct kmirror m = kmirror_of(all->meta, t);
@@ -116,9 +128,6 @@ struct describe_links_response *kmirrors_describe(const struct kmirrors *all, st
         if (c.entity && (!link.p || slice_eq(link, *name))) {
             put_link(all, &c, mem, &r->links[r->links_n++]);
         }
-    }
-    if (r->links_n) {
-        put_mirrors(all, mem, r);
     }
     return r;
 }

@@ -24,6 +24,11 @@ struct kmirrors {
 void kmirrors_fini(struct kmirrors *all);
 void kmirrors_on_metadata(struct kmirrors *all, const struct kmetadata_delta *d);
 void kmirrors_run(struct kmirrors *all); // in each round; during a stop it ends everything
-// One link, or all if the name is null. The response points into the arena and the metadata.
+// One link, or all if the name is null, without their mirrors. The response points into the arena
+// and the metadata.
 struct describe_links_response *kmirrors_describe(const struct kmirrors *all, struct slice link,
                                                   struct arena *mem);
+void kmirrors_add_mirrors(const struct kmirrors *all, struct arena *mem,
+                          struct describe_links_response *r);
+// Of a replica with a `copy`, into which the result points.
+struct describe_links_partition kmirrors_describe_partition(const struct kreplica *p);
