@@ -469,6 +469,9 @@ void kbroker_step(struct kbroker *b, const struct env_event *ev)
 
 void kbroker_turn(struct kbroker *b)
 {
+    if (b->handlers.quorum) {
+        kevent_box_deliver(&b->handlers.quorum->events, &b->loop);
+    }
     ksuccession_run(b);
     do { // a follower's fetch can commit what a coordinator or another connection waits for
         kreplicas_run(&b->replicas);
