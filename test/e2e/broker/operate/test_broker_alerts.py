@@ -282,6 +282,19 @@ def test_nodes_without_a_majority_of_controllers(tmp_path):
         poll_until(lambda: leaderless() == 0, 30, c.logs)
 
 
+def test_the_quorum_tells_which_voters_are_brokers_only_on_request(tmp_path):
+    def brokers_among_voters(**more):
+        topic = {"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}
+        response = c.nodes[1].ask("describe_quorum", 2, topics=[topic], **more)
+        return [v["replica_id"] for v in response["topics"][0]["partitions"][0]["current_voters"]
+                if v.get("is_broker")]
+
+    with cluster(tmp_path, ["controller", "broker,controller", "broker,controller"]) as c:
+        c.start()
+        c.wait(lambda: brokers_among_voters(include_roles=True) == [2, 3], "all have told")
+        assert brokers_among_voters() == []
+
+
 def test_idle_connections_keep_no_probe_from_a_controller(tmp_path):
     with cluster(tmp_path, ["controller"]) as c, contextlib.ExitStack() as idle:
         controller, = c.start().nodes

@@ -232,7 +232,8 @@ def test_the_check_warns_of_who_is_admitted(tmp_path):
                               capture_output=True).stderr
 
     authority = Authority(tmp_path / "certificates")
-    own, user = certified(authority, authority.issue("n1")), "User:CN=n1,O=Reeve tests"
+    own = certified(authority, authority.issue("n1", ["127.0.0.1"]))
+    user = "User:CN=n1,O=Reeve tests"
     assert f"super.users does not name {user}," in warnings(own)
     assert "super.users" not in warnings({**own, "super.users": user})
     assert "super.users does not name User:n1," in warnings(scram_user("n1"))

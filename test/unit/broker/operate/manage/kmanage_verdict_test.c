@@ -10,6 +10,7 @@
 
 #include "broker/base/findings.h"
 #include "broker/operate/manage/cluster.h"
+#include "test/support/kclient_rig.h"
 
 static enum kmanage_health health_of(struct kmanage_partition p, int32_t min_isr)
 {
@@ -126,12 +127,46 @@ static void many_findings_hide_no_worse_one(void **state)
     assert_int_equal(c.findings_n, KMANAGE_FINDINGS_MAX);
 }
 
+// The voters 4 and 5 follow the leader, and only 4 has the role broker.
+static void describe_voters(int16_t key, const void *request, void *response, struct arena *mem)
+{
+    static struct describe_quorum_response_replica voters[] = {
+        {.replica_id = 1}, {.replica_id = 4}, {.replica_id = 5}};
+    static struct describe_quorum_response_partition p = {
+        .leader_id = 1, .current_voters = voters, .current_voters_n = 3};
+    static struct describe_quorum_response_topic t = {
+        .topic_name = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    (void)mem;
+    if (key == KAPI_describe_quorum) {
+        voters[1].is_broker = ((const struct describe_quorum_request *)request)->include_roles;
+        *(struct describe_quorum_response *)response =
+            (struct describe_quorum_response){.topics = &t, .topics_n = 1};
+    }
+}
+
+static void a_voter_is_down_as_a_broker_until_it_registers(void **state)
+{
+    (void)state;
+    struct kclient_rig *r = kclient_rig_new("1");
+    struct kmanage_cluster c = {0};
+    r->edit = describe_voters;
+    ktask_init(&c.task, r->client, NULL);
+    kmanage_cluster_begin(&c);
+    kclient_rig_run(r, &c.task.is_done, 60000);
+    assert_string_equal(c.summary, "broker 4 is down");
+    assert_int_equal(c.findings_n, 1);
+    assert_string_equal(c.findings->kind, "broker_down");
+    ktask_fini(&c.task);
+    kclient_rig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(partitions),
         cmocka_unit_test(disks),
         cmocka_unit_test(control),
+        cmocka_unit_test(a_voter_is_down_as_a_broker_until_it_registers),
         cmocka_unit_test(many_brokers_stay_one_line),
         cmocka_unit_test(a_notice_is_shown_once_and_is_no_problem),
         cmocka_unit_test(many_findings_hide_no_worse_one),

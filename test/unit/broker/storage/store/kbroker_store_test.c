@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/inbound/api/findings.h"
 #include "broker/server/parts.h"
 #include "broker/storage/log/dir.h"
 #include "test/support/kbroker_rig.h"
@@ -33,6 +34,7 @@ static struct krig *with_topics(void)
 {
     struct krig *r = krig_new("");
     uint32_t conn = krig_connect(r);
+    kloop_cancel(&r->b->loop, &r->b->handlers.finder->timer); // the tests count the jobs
     for (int i = 0; i < TOPICS; i++) {
         char name[16];
         snprintf(name, sizeof(name), "t%d", i);
