@@ -29,7 +29,7 @@ static bool is_reporter(const struct kmetadata *meta, const struct kcluster_upda
         const struct kcluster_broker *b = &list->brokers[i];
         lowest = may_report(b) && b->id < lowest ? b->id : lowest;
     }
-    return lowest == meta->self.id;
+    return lowest == meta->self.id && meta->chronicle.loop->phase == KPHASE_RUNNING;
 }
 
 // ---- brokers
