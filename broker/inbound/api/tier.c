@@ -2,7 +2,7 @@
 //
 // RestoreCluster and VerifyTier. Their transfers can take long, and share their threads with the
 // backups and the owner's lease. So only a few run at a time, and each ends with its connection.
-#include "broker/backup/audit.h"
+#include "broker/backup/inspection.h"
 #include "broker/backup/recovery.h"
 #include "broker/inbound/api/handlers.h"
 
@@ -47,19 +47,19 @@ void kserve_restore_cluster(struct khandlers *h, struct krequest *r)
     krequest_respond(r, &op->response);
 }
 
-static void on_audited(struct kaudit *op)
+static void on_inspected(struct kinspection *op)
 {
     respond(op->owner, &op->response);
 }
 
 void kserve_verify_tier(struct khandlers *h, struct krequest *r)
 {
-    struct kaudit *op = arena_alloc(&r->mem, sizeof(*op));
-    *op = (struct kaudit){.request = r->msg, .mem = &r->mem, .done = on_audited, .owner = r};
+    struct kinspection *op = arena_alloc(&r->mem, sizeof(*op));
+    *op = (struct kinspection){.request = r->msg, .mem = &r->mem, .done = on_inspected, .owner = r};
     if (h->bucket_requests >= REQUESTS_MAX) {
         op->response.error_code = KERR_THROTTLING_QUOTA_EXCEEDED;
         op->response.error_message = SLICE_LIT(TOO_MANY);
-    } else if (kaudit_begin(h->replicas->remote, h->replicas, op)) {
+    } else if (kinspection_begin(h->replicas->remote, h->replicas, op)) {
         wait_for(r, &op->transfer);
         return;
     }

@@ -2,7 +2,7 @@
 //
 // The check of what belongs to no partition: the owner, the cluster's backup, and the objects of
 // topics that the cluster does not have.
-#include "broker/backup/audit.h"
+#include "broker/backup/inspection.h"
 
 #include "broker/backup/archive.h"
 #include "broker/backup/inspect.h"
@@ -14,13 +14,13 @@ enum {
     FIRST_BACKUP_MS = 10000 // which a new owner gets to write its backup
 };
 
-void kaudit_refuse(struct kaudit *op, int16_t error, const char *why)
+void kinspection_refuse(struct kinspection *op, int16_t error, const char *why)
 {
     op->response.error_code = error;
     op->response.error_message = arena_copy(op->mem, slice_str(why));
 }
 
-void kaudit_add_fault(struct kaudit *op, const char *why)
+void kinspection_add_fault(struct kinspection *op, const char *why)
 {
     struct verify_tier_response *r = &op->response;
     r->fault_count++;
@@ -29,7 +29,7 @@ void kaudit_add_fault(struct kaudit *op, const char *why)
     }
 }
 
-void kaudit_add_stray(struct kaudit *op, const char *name, int64_t bytes)
+void kinspection_add_stray(struct kinspection *op, const char *name, int64_t bytes)
 {
     struct verify_tier_response *r = &op->response;
     r->stray_count++;
@@ -39,7 +39,7 @@ void kaudit_add_stray(struct kaudit *op, const char *name, int64_t bytes)
     }
 }
 
-void kaudit_add_diverged(struct kaudit *op, const char *text)
+void kinspection_add_diverged(struct kinspection *op, const char *text)
 {
     struct verify_tier_response *r = &op->response;
     r->diverged_count++;
@@ -56,7 +56,7 @@ struct work {
     struct kinventory inventory;
 };
 
-static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_partitions)
+static enum err check_object(struct kinspection *op, int32_t object, int32_t *group_partitions)
 {
     struct arena mem = {0};
     struct karchive a = {&op->transfer.call, op->prefix, .mem = &mem};
@@ -69,7 +69,7 @@ static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_p
     }
     arena_fini(&mem);
     if (kinspect_is_fault(e)) {
-        kaudit_add_fault(op, op->transfer.call.why);
+        kinspection_add_fault(op, op->transfer.call.why);
         return ERR_OK;
     }
     return e;
@@ -77,18 +77,18 @@ static enum err check_object(struct kaudit *op, int32_t object, int32_t *group_p
 
 static enum err run(struct ktransfer *t)
 {
-    struct kaudit *op = (struct kaudit *)t;
+    struct kinspection *op = (struct kinspection *)t;
     struct work *w = op->work;
     struct kprefix_claim c;
     enum err e = kprefix_claim_get(&t->call, op->prefix, KPREFIX_CLAIM_OWNER, &c);
     bool is_ours = !e && kprefix_claim_same_owner(&c, &w->own);
     if (kinspect_is_fault(e)) {
-        kaudit_add_fault(op, t->call.why);
+        kinspection_add_fault(op, t->call.why);
         e = ERR_OK;
     } else if (!e && !is_ours) {
-        kaudit_add_fault(op,
-                         arena_fmt(op->mem, "the prefix belongs to another cluster, with the id %s",
-                                   c.cluster_id));
+        kinspection_add_fault(op, arena_fmt(op->mem,
+                                            "the prefix belongs to another cluster, with the id %s",
+                                            c.cluster_id));
     }
     bool has_backup = is_ours && w->expects_backup &&
                       w->own.written_ms - c.written_ms > c.wait_ms + FIRST_BACKUP_MS;
@@ -103,27 +103,27 @@ static enum err run(struct ktransfer *t)
 
 static void on_run(struct ktransfer *t)
 {
-    struct kaudit *op = (struct kaudit *)t;
+    struct kinspection *op = (struct kinspection *)t;
     struct work *w = op->work;
     for (size_t i = 0; i < w->inventory.n; i++) {
         const struct kinventory_folder *f = w->inventory.v[i];
         if (!ktopics_get_id(&op->remote->meta->topics, &f->topic_id)) {
-            kaudit_add_stray(op, f->path, f->bytes);
+            kinspection_add_stray(op, f->path, f->bytes);
         }
     }
     kinventory_fini(&w->inventory);
     if (t->err) {
-        kaudit_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
+        kinspection_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
     }
     op->done(op);
 }
 
-bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, struct kaudit *op)
+bool kinspection_begin(struct kremote *r, struct kreplicas *replicas, struct kinspection *op)
 {
     kmsg_init(&kmsg_verify_tier_response, &op->response);
     if (!r->bucket) {
-        kaudit_refuse(op, KERR_INVALID_CONFIG,
-                      "it has no store: remote.log.storage.system.enable is not set");
+        kinspection_refuse(op, KERR_INVALID_CONFIG,
+                           "it has no store: remote.log.storage.system.enable is not set");
         return false;
     }
     op->response.faults = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
@@ -133,7 +133,7 @@ bool kaudit_begin(struct kremote *r, struct kreplicas *replicas, struct kaudit *
     op->replicas = replicas;
     op->prefix = r->conf->prefix;
     if (op->request->topic.p) {
-        return kaudit_begin_partition(op);
+        return kinspection_begin_partition(op);
     }
     struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
     w->expects_backup = kowner_own_claim(r, &w->own) && r->set->remote_backup_ms >= 0;

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "broker/backup/audit.h"
 #include "broker/backup/inspect.h"
+#include "broker/backup/inspection.h"
 #include "broker/replication/backup/call.h"
 #include "broker/replication/backup/view.h"
 #include "broker/replication/remote/objects.h"
@@ -52,9 +52,9 @@ static int compare_segments(const void *a, const void *b)
 
 // ---- on the thread
 
-static bool add_object(void *audit, const char *name, uint64_t size)
+static bool add_object(void *inspection, const char *name, uint64_t size)
 {
-    struct kaudit *op = audit;
+    struct kinspection *op = inspection;
     struct work *w = op->work;
     struct ktier_record r = {0};
     struct slice suffix;
@@ -77,7 +77,7 @@ static bool add_object(void *audit, const char *name, uint64_t size)
     return true;
 }
 
-static enum err check_segments(struct kaudit *op)
+static enum err check_segments(struct kinspection *op)
 {
     struct work *w = op->work;
     struct kbucket_call *call = &op->transfer.call;
@@ -96,7 +96,7 @@ static enum err check_segments(struct kaudit *op)
 }
 
 // An unclean election can take a segment out of the list, too.
-static void read_other_manifests(struct kaudit *op)
+static void read_other_manifests(struct kinspection *op)
 {
     struct work *w = op->work;
     enum err e = ERR_OK;
@@ -118,7 +118,7 @@ static void read_other_manifests(struct kaudit *op)
         arena_fini(&mem);
     }
     if (e) {
-        kaudit_add_fault(
+        kinspection_add_fault(
             op,
             arena_fmt(op->mem, "unused objects may hold lost records, and cannot be checked: %s",
                       op->transfer.call.why));
@@ -140,7 +140,7 @@ static bool add_piece(void *work, const char *name, uint64_t size)
 }
 
 // The leader deletes a piece only after it has written a state without it.
-static enum err check_pieces(struct kaudit *op)
+static enum err check_pieces(struct kinspection *op)
 {
     struct work *w = op->work;
     struct kbucket_call *call = &op->transfer.call;
@@ -165,7 +165,7 @@ static enum err check_pieces(struct kaudit *op)
     e = !e && has_fault ? kbackup_get_state(call, w->folder, &later) : e;
     for (size_t i = 0; i < all->n && !e; i++) {
         if (faults[i] && kbackup_pieces_find(&later.pieces, &all->v[i])) {
-            kaudit_add_fault(op, faults[i]);
+            kinspection_add_fault(op, faults[i]);
         }
     }
     kbackup_state_fini(&later);
@@ -174,7 +174,7 @@ static enum err check_pieces(struct kaudit *op)
 
 static enum err run(struct ktransfer *t)
 {
-    struct kaudit *op = (struct kaudit *)t;
+    struct kinspection *op = (struct kinspection *)t;
     struct work *w = op->work;
     enum err e = check_segments(op);
     if (!e) {
@@ -186,7 +186,7 @@ static enum err run(struct ktransfer *t)
     e = kbackup_get_state(&t->call, w->folder, &w->state);
     e = e ? e : check_pieces(op);
     if (kinspect_is_fault(e)) {
-        kaudit_add_fault(op, t->call.why);
+        kinspection_add_fault(op, t->call.why);
         return ERR_OK;
     }
     return e;
@@ -195,14 +195,15 @@ static enum err run(struct ktransfer *t)
 // ---- on the loop
 
 // NULL: the response has an error, after which the client asks again.
-static struct kreplica *find_leader(struct kaudit *op)
+static struct kreplica *find_leader(struct kinspection *op)
 {
     const struct verify_tier_request *q = op->request;
     struct kreplica *p =
         kreplica_find(op->replicas, q->topic, q->partition, -1, &op->response.error_code);
     struct ktier_view view = p ? kreplica_tier_view(p) : (struct ktier_view){0};
     if (view.is_tiered && !view.is_loaded) {
-        kaudit_refuse(op, KERR_REPLICA_NOT_AVAILABLE, "the list of its segments is not loaded yet");
+        kinspection_refuse(op, KERR_REPLICA_NOT_AVAILABLE,
+                           "the list of its segments is not loaded yet");
         return NULL;
     }
     return p;
@@ -214,7 +215,7 @@ static const struct ktier_list *list_of(const struct kreplica *p)
     return kreplica_tier_view(p).is_tiered ? &p->tier->log.list : &none;
 }
 
-static void find_gaps(struct kaudit *op, const struct kreplica *p)
+static void find_gaps(struct kinspection *op, const struct kreplica *p)
 {
     const struct ktier_list *list = list_of(p);
     int64_t at = p->log.state.start, limit = p->log.state.local_start;
@@ -226,8 +227,8 @@ static void find_gaps(struct kaudit *op, const struct kreplica *p)
                 i++;
             }
             end = i < list->n && list->v[i].start < limit ? list->v[i].start : limit;
-            kaudit_add_fault(op, arena_fmt(op->mem, "no segment has the offsets %lld to %lld",
-                                           (long long)at, (long long)end - 1));
+            kinspection_add_fault(op, arena_fmt(op->mem, "no segment has the offsets %lld to %lld",
+                                                (long long)at, (long long)end - 1));
         }
         at = end;
     }
@@ -239,7 +240,7 @@ static bool has_diverged(const struct ktier_segment *s, const struct kreplica *p
     return s && s->state == KTIER_COPIED && ktier_segment_valid_end(s, &p->epochs) < s->end;
 }
 
-static void find_diverged(struct kaudit *op, const struct kreplica *p,
+static void find_diverged(struct kinspection *op, const struct kreplica *p,
                           const struct ktier_list *list)
 {
     const struct work *w = op->work;
@@ -251,7 +252,7 @@ static void find_diverged(struct kaudit *op, const struct kreplica *p,
         struct arena mem = {0};
         struct ktier_record r = ktier_segment_record(s, &mem);
         r.of = w->of;
-        kaudit_add_diverged(
+        kinspection_add_diverged(
             op, arena_fmt(&mem,
                           "%s" KTIER_LOG
                           " has records that the log has lost, at the offsets %lld to %lld",
@@ -261,7 +262,7 @@ static void find_diverged(struct kaudit *op, const struct kreplica *p,
     }
 }
 
-static void confirm(struct kaudit *op, const struct kreplica *p)
+static void confirm(struct kinspection *op, const struct kreplica *p)
 {
     const struct work *w = op->work;
     const struct ktier_list *list = list_of(p);
@@ -271,14 +272,14 @@ static void confirm(struct kaudit *op, const struct kreplica *p)
         op->response.segments++;
         op->response.bytes += s->record.size;
         if (now && now->state == KTIER_COPIED && now->end > p->log.state.start) {
-            kaudit_add_fault(op, s->fault);
+            kinspection_add_fault(op, s->fault);
         }
     }
     for (size_t i = 0; i < w->strays_n; i++) {
         const struct stray *x = &w->strays[i];
         if (x->start < 0 || (!ktier_list_get(list, x->id, x->start) &&
                              !has_diverged(ktier_list_get(&w->others, x->id, x->start), p))) {
-            kaudit_add_stray(op, x->name, x->size);
+            kinspection_add_stray(op, x->name, x->size);
         }
     }
     find_gaps(op, p);
@@ -288,11 +289,11 @@ static void confirm(struct kaudit *op, const struct kreplica *p)
 
 static void on_run(struct ktransfer *t)
 {
-    struct kaudit *op = (struct kaudit *)t;
+    struct kinspection *op = (struct kinspection *)t;
     struct work *w = op->work;
     const struct kreplica *p = t->err ? NULL : find_leader(op);
     if (t->err) {
-        kaudit_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
+        kinspection_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
     } else if (p) {
         confirm(op, p);
     }
@@ -302,7 +303,7 @@ static void on_run(struct ktransfer *t)
     op->done(op);
 }
 
-bool kaudit_begin_partition(struct kaudit *op)
+bool kinspection_begin_partition(struct kinspection *op)
 {
     const struct kreplica *p = find_leader(op);
     if (!p) {
