@@ -14,6 +14,7 @@ struct planner {
     const struct kbalance_cluster *c;
     struct arena scratch;
     struct klayout replicas, leaders;
+    int32_t *new_brokers, new_n;
     struct kbalance_plan plan;
 };
 
@@ -41,12 +42,15 @@ static bool read_brokers(struct planner *p)
             *open = new_ints(&p->scratch, c->brokers_n);
     bool *is_open = arena_alloc(&p->scratch, (size_t)c->brokers_n), has_racks = false;
     int32_t without = -1;
+    p->new_brokers = new_ints(&p->scratch, c->brokers_n);
     for (int32_t b = 0; b < c->brokers_n; b++) {
         const struct kbalance_broker *x = &c->brokers[b];
         must(x->rack < c->brokers_n);
         is_open[b] = !x->is_down && !x->is_cordoned && !x->is_leaving;
         if (is_open[b]) {
             open[l->open_n++] = b;
+            p->new_brokers[p->new_n] = b;
+            p->new_n += x->is_new;
         }
         if (!x->is_down && !x->is_leaving) {
             has_racks |= x->rack >= 0;
@@ -93,6 +97,18 @@ static bool shrink(struct planner *p, int32_t i, struct kitem *it)
     return it->among_n >= it->at_n || refuse(p, KBALANCE_NOT_OPEN, i, closed);
 }
 
+static void confine_to_new(struct planner *p, struct kitem *it)
+{
+    int32_t *among = new_ints(&p->scratch, it->from_n + p->new_n);
+    memcpy(among, it->from, (size_t)it->from_n * sizeof(*among));
+    it->among = among;
+    it->among_n = it->from_n;
+    for (int32_t k = 0; k < p->new_n; k++) {
+        among[it->among_n] = p->new_brokers[k];
+        it->among_n += kitem_cost(it, p->new_brokers[k]);
+    }
+}
+
 static bool read_partition(struct planner *p, int32_t i, struct kitem *it)
 {
     const struct kbalance_cluster *c = p->c;
@@ -125,6 +141,9 @@ static bool read_partition(struct planner *p, int32_t i, struct kitem *it)
         }
     }
     it->fixed_n = stays || c->goal != KBALANCE_EVEN || c->keeps_replicas ? kept : 0;
+    if (p->new_n && c->goal == KBALANCE_EVEN && !stays) {
+        confine_to_new(p, it);
+    }
     return stays || n - fenced <= p->replicas.open_n || refuse(p, KBALANCE_FEW_BROKERS, i, -1);
 }
 
