@@ -157,6 +157,7 @@ struct host {
     struct aside **asides;
     size_t asides_n, asides_cap;
     int64_t job_delay_ns, stuck_until_ns;
+    bool has_slow_writes;           // short jobs, such as appends, take as long as the others
     int64_t sync_ns, slow_until_ns; // until then, each job takes so much longer
     uint64_t timer_gen;
     bool may_fail;       // an injected error may have stopped the server

@@ -18,7 +18,7 @@ static uint32_t width_of(const struct pool *p, enum env_work kind)
 static void later(struct host *h, enum sched_kind what, size_t i)
 {
     const struct pooled *x = &h->pool.v[i];
-    bool is_short = x->kind == ENV_WORK_SHORT && !x->job->overran;
+    bool is_short = x->kind == ENV_WORK_SHORT && !x->job->overran && !h->has_slow_writes;
     world_later(
         h->w, is_short ? world_delay(h->w, SHORT_NS) : host_job_delay(h),
         (struct sched_event){.kind = what, .a = h->index, .b = (uint32_t)i, .gen = h->boot});

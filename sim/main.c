@@ -34,6 +34,7 @@ static const char usage[] =
     "  --kraft        such a cluster under a model of Kafka's controllers\n"
     "  --tiered       such a cluster with tiered storage; also with --roles or --kraft\n"
     "  --linked       such a cluster and its mirror; also with --roles or --tiered\n"
+    "  --healing      such a cluster that heals itself; also with --roles or --tiered\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
     "  --local N      sessions are global (0), local (1), or local with upgrading (2)\n"
@@ -364,6 +365,9 @@ static bool parse(struct command *c, int argc, char **argv)
         } else if (strcmp(argv[i], "--linked") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.linked = true;
+        } else if (strcmp(argv[i], "--healing") == 0) {
+            c->o.scenario = &cluster_scenario;
+            c->o.healing = true;
         } else if (strcmp(argv[i], "--production") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.production = true;
@@ -384,6 +388,10 @@ static bool parse(struct command *c, int argc, char **argv)
         return false;
     }
     if (c->o.linked && (c->o.kraft || drill_kind_of(&c->o) != FAULTS)) {
+        return false;
+    }
+    if (c->o.healing && (c->o.kraft || c->o.linked || c->o.brokers == 1 || c->o.brokers == 2 ||
+                         drill_kind_of(&c->o) != FAULTS)) {
         return false;
     }
     if (c->o.production &&

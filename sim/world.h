@@ -69,6 +69,7 @@ struct options {
     bool kraft;          // of a cluster: its brokers are under Kafka's controllers
     bool tiered;         // of a cluster: it has tiered storage
     bool linked;         // of a cluster: a second one mirrors it
+    bool healing;        // of a cluster: self-healing acts, and has its own drill
     bool production;     // of a cluster: it is the one that the manual recommends
     enum excuse refused; // a check fails instead of using it
     uint64_t faults;     // the kinds that may happen, as fault_bit()

@@ -69,7 +69,7 @@ static void add_entity(const struct kmetadata *meta, const struct kcluster_topic
 {
     // A restored topic has another id and may lack records, so it is no mirror.
     if (!image->settings_n || slice_eq_str(image->name, KCOMMON_ENTITY) ||
-        klinks_own_path(image->name)) {
+        slice_eq_str(image->name, KHEALING_ENTITY) || klinks_own_path(image->name)) {
         return;
     }
     struct saved_entity *to = &c->entities[c->entities_n++];

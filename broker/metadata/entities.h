@@ -8,6 +8,7 @@
 #include "broker/base/update.h"
 
 #define KCLIENT_METRICS_FOLDER "client-metrics/" // Only Kafka's brokers use these subscriptions.
+#define KHEALING_ENTITY        "healing/state"   // See broker/operate/healer/stored.c.
 
 struct kmetadata;
 struct kmetadata_delta;

@@ -99,6 +99,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .quorum = parts->quorum};
     ktop_init(&b->top, b->env->now);
     krefusals_init(&b->handlers.refusals, b->env->seed);
+    khealer_init(&b->healer, &b->replicas);
     kheartbeats_init(b);
     kbroker_findings_init(b);
 }
@@ -151,6 +152,7 @@ void kbroker_free(struct kbroker **bp)
     kconsole_free(&b->console);
     kheartbeats_fini(b);
     ktop_fini(&b->top);
+    khealer_fini(&b->healer);
     krefusals_fini(&b->handlers.refusals);
     kshares_fini(&b->shares);
     kcoordinators_fini(&b->coordinators);
@@ -347,6 +349,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     kmirrors_on_metadata(&b->mirrors, &d);
     kkeeper_on_metadata(&b->keeper, &d);
     kshares_on_metadata(&b->shares, &d);
+    khealer_on_metadata(&b->healer, &d);
     kmetadata_delta_fini(&d);
 }
 

@@ -151,6 +151,7 @@ static void find_all(void *broker, struct kfindings *to)
     struct kbroker *b = broker;
     find_in_node(b, to);
     find_in_replicas(b, to);
+    khealer_find(&b->healer, to);
     if (b->meta.ready && speaks_for_cluster(b)) {
         find_in_brokers(b, to);
         find_in_leaders(b, to);

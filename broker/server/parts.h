@@ -13,6 +13,7 @@
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/net/net.h"
 #include "broker/operate/console/console.h"
+#include "broker/operate/healer/healer.h"
 #include "broker/outbound/changes/admin.h"
 #include "broker/replication/backup/restore.h"
 #include "broker/replication/controller/to_controller.h"
@@ -56,6 +57,7 @@ struct kbroker {
     struct ksaver saver;
     struct ktop top;
     struct khandlers handlers;
+    struct khealer healer;
     struct {
         STAILQ_HEAD(, env_job) queued;
         int64_t spent_ns; // in this round

@@ -230,6 +230,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has folders of partitions that it does not serve"
           description: "`reeve kafka adopt` lists them. Adopt or delete them."
+  - name: reeve-broker-healing
+    rules:
+      - alert: ReeveBrokerSlow
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"broker_slow"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A broker of {{ $labels.job }} is much slower than the others"
+          description: "`reeve kafka status` names it. Check its disk and its network. Self-healing moves its leaders, and later its replicas."
+      - alert: ReeveHealingAdvised
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"healing_advised"}) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "Self-healing would move partitions of {{ $labels.job }}"
+          description: "`reeve kafka events --kind healing` says which, and why. Move them yourself, or let the cluster act."
+      - alert: ReeveHealingBlocked
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"healing_blocked"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Self-healing cannot repair {{ $labels.job }}"
+          description: "`reeve kafka status` says what is missing, such as a further broker."
   - name: reeve-broker-store
     rules:
       - alert: ReeveStoreFails

@@ -36,6 +36,7 @@
 enum { USERS_MAX = 17, CONTROLLERS_MAX = 3, PORT_KAFKA = 9092 };
 
 enum { OWNER_SESSION_MS = 6000 }; // of owner.c
+enum { HEALING_DELAY_MS = 6000 }; // self.healing.delay.ms with --healing
 
 enum stage {
     STAGE_BEGIN, // the cluster forms
@@ -157,6 +158,9 @@ void broker_read_settings(struct cluster *c, struct broker *b); // after a chang
 // drills.c
 enum fault_kind drill_kind_of(const struct options *o); // that replaces the storm; FAULTS: none
 void drill_run(struct cluster *c);                      // runs the world until it is done
+
+// healing.c
+void healing_put_settings(const struct cluster *c, struct buf *text);
 
 // faults.c
 void cluster_draw_faults(struct cluster *c);

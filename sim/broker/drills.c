@@ -428,7 +428,11 @@ void drill_run(struct cluster *c)
             operator_audit(&operators[i]);
         }
     }
-    if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
+    if (w->opt.healing) {
+        operator_prepare(operators);
+        drill_healing(operators);
+        operator_audit(operators);
+    } else if (k == FAULTS && w->opt.faults == UINT64_MAX && !w->opt.plant) {
         k = draw_drill(c);
     }
     if (k != FAULTS) {

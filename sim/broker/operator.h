@@ -52,6 +52,7 @@ void operator_prepare(struct operator_state *o);          // creates the topics 
 bool operator_use(struct operator_state *o, bool insists);
 void operator_restore(struct operator_state *o);  // from the store, which may have a fault
 void drill_rot(struct operator_state *o);         // rot.c
+void drill_healing(struct operator_state *o);     // healing.c
 void operator_undelete(struct operator_state *o); // undelete.c; it follows an audit
 // rot_quorum.c: does nothing unless the host is one of at least three voters.
 void operator_rot_controller(struct operator_state *o, struct host *h);

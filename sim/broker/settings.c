@@ -111,6 +111,12 @@ static void put_cluster(struct buf *text, const struct cluster *c)
     if (c->pair) {
         buf_fmt(text, "link.sync.interval.ms=1000\n");
     }
+    if (c->w->opt.healing) {
+        healing_put_settings(c, text);
+    }
+    if (c->w->opt.seed % 3 == 1) { // a backlog then needs several fetches, which are paced
+        buf_fmt(text, "replica.fetch.response.max.bytes=2048\n");
+    }
     if (c->flushes) {
         buf_fmt(text, "log.flush.interval.messages=1\n");
     }

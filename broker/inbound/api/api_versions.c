@@ -92,7 +92,8 @@ static bool is_listed(const struct krequest *r, int16_t key)
     if (r->is_unsupported) {
         return key == KAPI_api_versions;
     }
-    if (key == KAPI_read_replica || key == KAPI_copy_events) { // only brokers have a use for them
+    // Only brokers have a use for these.
+    if (key == KAPI_read_replica || key == KAPI_copy_events || key == KAPI_describe_load) {
         return slice_eq(r->head.client, r->handlers->auth->own.client_id);
     }
     return key == KAPI_envelope ? r->conn->listener == r->net->set->inter : key <= KAPI_hello;

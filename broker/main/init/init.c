@@ -463,7 +463,10 @@ static void print_steps(struct command *c)
     }
     const char *admin = word(c, c->out, "admin.properties");
     if (c->adds) {
-        printf("\nThen spread the partitions:\n  reeve kafka balance -F %s\n", admin);
+        printf("\nWith self.healing.mode=act it gets its share after five minutes. To spread the "
+               "partitions at once:\n"
+               "  reeve kafka balance -F %s\n",
+               admin);
         return;
     }
     printf(

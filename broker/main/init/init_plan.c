@@ -237,7 +237,9 @@ void init_plan_fmt_server(const struct init_plan *p, int index, const char *fold
     buf_fmt(text,
             "\nlog.dirs=%s%s\ndefault.replication.factor=%d\nmin.insync.replicas=%d\n"
             "# `reeve kafka topic undelete` brings a deleted topic back for a day.\n"
-            "log.segment.delete.delay.ms=86400000\n\n",
+            "log.segment.delete.delay.ms=86400000\n"
+            "# The cluster replaces lost replicas and fills new brokers by itself.\n"
+            "self.healing.mode=act\n\n",
             folder ? folder : "/var/lib/reeve-broker", folder ? "/data" : "", p->replicas_n,
             p->replicas_n > 1 ? 2 : 1);
     // A machine may resolve its own name to 127.0.1.1, and does not have its address behind NAT.

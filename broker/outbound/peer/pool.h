@@ -23,6 +23,7 @@ enum kpeers_use {
     KPEERS_END_OFFSETS, // for the lag of groups
     KPEERS_DEAD_LETTERS,
     KPEERS_SCRUB,
+    KPEERS_LOAD, // for self-healing
     KPEERS_SHARE_STATE,
     KPEERS_SHARE_STATE_LAST = KPEERS_SHARE_STATE + 3
 };

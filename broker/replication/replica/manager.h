@@ -48,6 +48,7 @@ struct kreplicas {
     struct kfetchers *fetchers;
     struct kto_controller *to_controller;
     struct kthrottles throttles;
+    struct kload load;
     struct kisr isr;
     struct ktiers tiers;
     struct kunclaimed unclaimed;

@@ -192,6 +192,7 @@ struct kremoval kreplica_removal(const struct kreplica *p, enum kremoval_reason 
 void kreplica_count(struct kreplica *p, int what, int64_t n)
 {
     p->rm->traffic[what] += n;
+    p->load.bytes += what == KTRAFFIC_BYTES_IN || what == KTRAFFIC_BYTES_OUT ? n : 0;
     if (p->topic) {
         p->topic->traffic[what] += n;
     }
@@ -212,6 +213,7 @@ void kreplica_on_work(const struct kwork *w, size_t appended)
         kreplica_count(p, KTRAFFIC_MESSAGES_IN, w->state.end - p->log.state.end);
         kreplica_count(p, KTRAFFIC_BYTES_IN, (int64_t)appended);
     }
+    p->rm->load.written_bytes += (int64_t)appended;
     p->log.state = w->state;
     kcondition_on_log(p);
     if (w->error == KERR_KAFKA_STORAGE_ERROR && !w->state.failed) {

@@ -8,6 +8,7 @@
 #include "broker/outbound/changes/change.h"
 #include "broker/replication/partition/following.h"
 #include "broker/replication/replica/condition.h"
+#include "broker/replication/replica/load.h"
 #include "broker/replication/replica/loss.h"
 #include "broker/replication/replica/suspicion.h"
 #include "broker/replication/replica/txn_guard.h"
@@ -31,8 +32,13 @@ enum kfollow_state {
     KFOLLOW_STATES
 };
 
+// Whether a follower is far behind: see follower/fetcher_pace.c.
+enum kfollow_progress { KPROGRESS_UNKNOWN, KPROGRESS_RECOVERS, KPROGRESS_CURRENT };
+
 struct kfollow {
     enum kfollow_state state;
+    enum kfollow_progress progress;
+    int64_t leader_high_watermark; // unless the progress is UNKNOWN
     enum kfollow_seek seek;
     struct kfetcher *fetcher; // unless the state is NONE
     int64_t leader_start;     // of the leader's log
@@ -114,6 +120,7 @@ struct kreplica {
     struct kclaim claim;
     struct kcondition condition; // what is wrong with the replica
     struct kloss loss;
+    struct kreplica_load load;
     struct ksuspicion suspicion;
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it

@@ -349,8 +349,9 @@ struct kspace {
     uint64_t reserve; // bytes in each directory; 0: none
     size_t full_n;    // directories that are full
     bool probes, is_due;
-    bool measures;       // the free space, for metrics; it is set before the first probe
-    bool syncs;          // the running probe also tries a sync
-    struct mono since;   // of the running probe
-    struct ktimer pause; // while it is set, only a refused write begins a probe
+    _Atomic bool measures;       // the free space, for metrics and for self-healing
+    bool syncs;                  // the running probe also tries a sync
+    bool wants_timing, is_timed; // of the next probe, and of the running one
+    struct mono since;           // of the running probe
+    struct ktimer pause;         // while it is set, only a refused write begins a probe
 };

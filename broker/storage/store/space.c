@@ -113,6 +113,10 @@ static void on_probed(struct kstore_task *task)
     struct kstore *store = task->owner;
     struct kspace *s = &store->space;
     s->probes = false;
+    if (s->is_timed) {
+        store->writes.ns += store->env->now.ns - s->since.ns;
+        store->writes.n++;
+    }
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
         d->space = d->measured;
@@ -150,6 +154,12 @@ void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes)
     store->space.is_due |= !store->dirs_full[dir];
 }
 
+void kspace_measure(struct kstore *store, bool is_timed)
+{
+    store->space.measures = true;
+    store->space.wants_timing |= is_timed;
+}
+
 // Whether an append has waited for so many suspicion timeouts.
 static bool is_late(const struct kstore *store, int64_t timeouts)
 {
@@ -181,7 +191,9 @@ void kspace_run(struct kstore *store, bool is_in_cluster)
     s->reserve = has_reserve ? (uint64_t)(segment < RESERVE_MAX ? segment : RESERVE_MAX) : 0;
     s->is_due = false;
     s->probes = true;
-    s->syncs = is_in_cluster && is_late(store, 1);
+    s->is_timed = s->wants_timing;
+    s->wants_timing = false;
+    s->syncs = s->is_timed || (is_in_cluster && is_late(store, 1));
     s->since = store->env->now;
     s->probe =
         (struct kstore_task){.op = KSTORE_RUN, .owner = store, .run = probe, .done = on_probed};

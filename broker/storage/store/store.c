@@ -223,8 +223,19 @@ void kstore_end_task(struct kstore *s, struct kstore_task *t)
     s->tasks--;
     if (kstore_task_appends(t)) {
         TAILQ_REMOVE(&s->appends, t, appends_link);
+        s->writes.ns += s->env->now.ns - t->since.ns;
+        s->writes.n++;
     }
     t->done(t);
+}
+
+int64_t kstore_take_write_ms(struct kstore *s)
+{
+    const struct kstore_task *oldest = TAILQ_FIRST(&s->appends);
+    int64_t ms = s->writes.n ? s->writes.ns / s->writes.n / 1000000 : -1;
+    int64_t age_ms = oldest ? mono_diff_ms(s->env->now, oldest->since) : -1;
+    s->writes.ns = s->writes.n = 0;
+    return ms > age_ms ? ms : age_ms;
 }
 
 void kstore_end_work(struct kstore *s, struct kwork *w)

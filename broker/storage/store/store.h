@@ -38,7 +38,10 @@ struct kstore {
     size_t logs_n, logs_cap;
     size_t tasks, jobs;                // that are not done
     TAILQ_HEAD(, kstore_task) appends; // the tasks that append, oldest first
-    int64_t overruns;                  // jobs of a log that have taken much longer than they should
+    struct {
+        int64_t ns, n;
+    } writes;         // the appends and timed probes that have ended since kstore_take_write_ms()
+    int64_t overruns; // jobs of a log that have taken much longer than they should
     struct kqueues queues;
     struct kchecks checks;
     struct kopener opener;
@@ -78,6 +81,9 @@ bool kstore_wants_log(
 // Whether retention, a truncation or the like has the log, so that other works would wait long.
 bool kstore_is_held(const struct kstore_log *l);
 bool kstore_deletes(const struct kstore_log *l); // expired segments, so a sync would wait long
+// Returns the mean time of the writes since the last call, or the age of the oldest append in
+// flight if that is more. -1: there were none.
+int64_t kstore_take_write_ms(struct kstore *s);
 // Ends a round of the loop: starts the jobs that can begin.
 void kstore_turn(struct kstore *s);
 // Completes the job's works. Returns false if the job is not the store's.
@@ -103,5 +109,7 @@ void krecords_fini(struct kstore *s, struct krecords *records);
 // A write of at most `bytes` has got KAFKA_STORAGE_ERROR in a directory that has not failed.
 void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);
 void kspace_run(struct kstore *store, bool is_in_cluster); // in each round: begins a due probe
+// From now on the probes read the free space. With `is_timed`, the next one counts as a write.
+void kspace_measure(struct kstore *store, bool is_timed);
 // Whether an append has waited for long, and the probe shows that the disk is the reason.
 bool kspace_disk_hangs(const struct kstore *store);
