@@ -22,6 +22,7 @@ enum {
     OFFSETS_VERSION = 5,        // of ListOffsets; every leader with this Fetch has it
     OFFSETS_VERSION_TIERED = 8, // every leader with a bucket has it
     IDLE_FETCHES = 2,           // of all resting fetchers together, in replica.fetch.wait.max.ms
+    HANDOVER_MS = 10, // commits may wait for a replica that has recovered until the next fetch
     RETRY_MIN_MS = 2,
     RETRY_OPENING_MS = 50, // while logs wait to be opened, epochs begin all the time
     RETRY_MAX_MS = 200
@@ -39,11 +40,11 @@ static void mark_due(struct kfetcher *f)
     }
 }
 
-static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
+static struct kfetcher *find(struct kreplicas *rm, int32_t id, enum kfetcher_lane lane)
 {
     struct kfetcher *f;
     LIST_FOREACH (f, &rm->fetchers->leaders, link) {
-        if (f->peer.id == id && f->syncs == syncs) {
+        if (f->peer.id == id && f->lane == lane) {
             return f;
         }
     }
@@ -51,10 +52,19 @@ static struct kfetcher *find(struct kreplicas *rm, int32_t id, bool syncs)
     f->peer = (struct kpeer){.id = id, .on_response = on_response, .on_lost = on_lost};
     kpeer_init(&f->peer, rm->peers);
     f->rm = rm;
-    f->syncs = syncs;
+    f->lane = lane;
+    f->pace = KPACE_BEGIN;
     ktimer_init(&f->peer.pause, after_pause, f);
     for (int i = 0; i < KFOLLOW_STATES; i++) {
         TAILQ_INIT(&f->partitions[i]);
+    }
+    struct kfetcher *other;
+    LIST_FOREACH (other, &rm->fetchers->leaders, link) {
+        if (other->peer.id == id && other->lane == KFETCHER_RECOVERY) {
+            f->recovery = other;
+        } else if (other->peer.id == id && lane == KFETCHER_RECOVERY) {
+            other->recovery = f;
+        }
     }
     LIST_INSERT_HEAD(&rm->fetchers->leaders, f, link);
     return f;
@@ -67,6 +77,7 @@ void kfetchers_fini(struct kreplicas *rm)
         for (int i = 0; i < KFOLLOW_STATES; i++) {
             must(TAILQ_EMPTY(&f->partitions[i]));
         }
+        kloop_cancel(rm->loop, &f->paced);
         kpeer_fini(&f->peer);
         arena_fini(&f->mem);
         buf_fini(&f->response);
@@ -161,17 +172,19 @@ struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t,
 }
 
 // A coordinator's partition uses the journal while it has durable transactions.
-static bool syncs(const struct kreplica *p)
+static enum kfetcher_lane choose_lane(struct kreplica *p)
 {
-    return p->topic->conf.flush_messages != INT64_MAX ||
-           (p->listener && p->log.queue && p->log.queue->lap);
+    bool syncs = p->topic->conf.flush_messages != INT64_MAX ||
+                 (p->listener && p->log.queue && p->log.queue->lap);
+    return kfetcher_recovers(p) ? KFETCHER_RECOVERY : syncs ? KFETCHER_SYNCS : KFETCHER_PLAIN;
 }
 
 // In any other state the session has the partition's position, or gets it after the log's change.
 static void begin_to_follow(struct kreplica *p)
 {
     if (p->follow.state == KFOLLOW_NONE) {
-        p->follow = (struct kfollow){.fetcher = find(p->rm, p->core.leader, syncs(p))};
+        p->follow = (struct kfollow){0};
+        p->follow.fetcher = find(p->rm, p->core.leader, choose_lane(p));
         p->follow.fetcher->followed_since = p->rm->env->now;
         kfetcher_set_state(p, KFOLLOW_DUE);
     }
@@ -179,12 +192,13 @@ static void begin_to_follow(struct kreplica *p)
 
 void kfetcher_resume(struct kreplica *p)
 {
-    if (p->follow.fetcher->syncs == syncs(p)) {
-        kfetcher_set_state(p, KFOLLOW_DUE);
-    } else { // it has begun or ceased to sync
+    enum kfetcher_lane lane = choose_lane(p);
+    if (lane != p->follow.fetcher->lane) {
         kfetcher_set_state(p, KFOLLOW_NONE);
-        begin_to_follow(p);
+        p->follow.fetcher = find(p->rm, p->core.leader, lane);
+        p->follow.was_delayed = false;
     }
+    kfetcher_set_state(p, KFOLLOW_DUE);
 }
 
 static void follow(struct kreplica *p, const struct kpart_action *a)
@@ -300,6 +314,9 @@ static int64_t choose_wait_ms(const struct kfetcher *f)
 {
     const struct kreplicas *rm = f->rm;
     int64_t ms = rm->set->replica_wait_ms;
+    if (f->recovery && kfetcher_is_active(f->recovery) && ms > HANDOVER_MS) {
+        return HANDOVER_MS;
+    }
     if (has(f, KFOLLOW_DELAYED) && mono_diff_ms(f->peer.pause.at, rm->env->now) < ms) {
         return mono_diff_ms(f->peer.pause.at, rm->env->now) + 1;
     }
@@ -448,7 +465,7 @@ static void send_fetch(struct kfetcher *f)
 {
     choose_naming(f);
     delay_paused(f);
-    size_t room = throttle(f);
+    size_t room = kfetcher_paced_room(f, throttle(f));
     if (!has(f, KFOLLOW_DUE) && !has(f, KFOLLOW_REQUESTED)) {
         return;
     }
@@ -515,6 +532,8 @@ static void run(struct kfetcher *f)
         kpeer_dial(&f->peer, timeout_ms(f));
     } else if (kpeer_is_free(&f->peer) && has(f, KFOLLOW_OUT_OF_RANGE)) {
         send_list_offsets(f);
+    } else if (kpeer_is_free(&f->peer) && f->rm->env->now.ns < f->pace.next.ns) {
+        kloop_at(f->rm->loop, &f->paced, f->pace.next);
     } else if (kpeer_is_free(&f->peer)) {
         send_fetch(f);
     }

@@ -2,32 +2,38 @@
 //
 // struct kfetcher: a connection to one leader, over which this broker fetches the partitions that
 // it follows there. Those with flush.messages have a second one, so that the others do not wait for
-// their syncs. fetcher.c sends the requests. For each response, fetcher_apply.c observes the facts,
-// partition/following.h decides, and fetcher_act.c acts. enum kfollow_state has the states of a
-// partition. Kafka: ReplicaFetcherThread.
+// their syncs, and those that are far behind a third. fetcher.c sends the requests. For each
+// response, fetcher_apply.c observes the facts, partition/following.h decides, and fetcher_act.c
+// acts. enum kfollow_state has the states of a partition. Kafka: ReplicaFetcherThread.
 //
 //   DUE -> REQUESTED -> BUSY -> DUE
 //              |-> DELAYED -> DUE
 //              '-> OUT_OF_RANGE -> SEEKING -> BUSY
 #pragma once
 #include "broker/outbound/peer/conn.h"
+#include "broker/replication/partition/pace.h"
 #include "broker/replication/replica/replica.h"
 
 struct klookup;
+
+enum kfetcher_lane { KFETCHER_PLAIN, KFETCHER_SYNCS, KFETCHER_RECOVERY };
 
 struct kfetcher {
     struct kpeer peer; // first; at the end of its pause, DELAYED partitions are DUE
     struct kreplicas *rm;
     LIST_ENTRY(kfetcher) link, due_link;
-    bool is_due;          // kfetchers_run() looks at it
-    bool syncs;           // it has the partitions with flush.messages
-    int64_t registration; // the leader's broker epoch when it was dialed
+    bool is_due;             // kfetchers_run() looks at it
+    enum kfetcher_lane lane; // which of the leader's partitions it has
+    int64_t registration;    // the leader's broker epoch when it was dialed
     TAILQ_HEAD(kfollowed, kreplica) partitions[KFOLLOW_STATES]; // by state
-    struct mono followed_since; // when the latest epoch of one of them began here
-    bool has_throttled;         // one of the REQUESTED partitions is throttled
-    bool is_idle;               // the last response was empty, and came after a wait
-    struct mono fetched;        // when the last fetch was sent
-    bool rests;                 // the fetch in flight may wait longer than the setting allows
+    struct mono followed_since;      // when the latest epoch of one of them began here
+    bool has_throttled;              // one of the REQUESTED partitions is throttled
+    bool is_idle;                    // the last response was empty, and came after a wait
+    struct mono fetched;             // when the last fetch was sent
+    bool rests;                      // the fetch in flight may wait longer than the setting allows
+    struct kpace pace;               // of KFETCHER_RECOVERY
+    struct ktimer paced;             // causes a round at the end of its pause
+    const struct kfetcher *recovery; // that lane of the same leader, or NULL
 
     // The fetch session.
     int32_t session_id, session_epoch; // of the next request; epoch 0 makes it a full one
@@ -69,6 +75,12 @@ void kfetcher_resume(struct kreplica *p); // after a change of its log
 // Returns the replica if it is followed at this leader and is in this state, or NULL.
 struct kreplica *kfetcher_find(const struct kfetcher *f, const struct ktopic *t, int32_t index,
                                enum kfollow_state state);
+
+// ---- fetcher_pace.c
+void kfetcher_on_high_watermark(struct kreplica *p, int64_t offset); // in a response
+bool kfetcher_recovers(struct kreplica *p);                          // judges its progress anew
+size_t kfetcher_paced_room(const struct kfetcher *f, size_t room);   // for the next fetch
+void kfetcher_on_paced_fetch(struct kfetcher *f, size_t bytes);      // its records are in the logs
 
 // ---- fetcher_apply.c
 void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *response);

@@ -123,6 +123,7 @@ static void receive(struct kreplica *p, const struct kfollow_fetched *r, struct 
     p->follow.fetcher->records = records;
     p->follow.fetcher->gap = r->batches.gap;
     p->follow.leader_start = r->start;
+    kfetcher_on_high_watermark(p, r->high_watermark);
     kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
                                           .received = {.epoch = p->core.epoch,
                                                        .high_watermark = r->high_watermark,
@@ -132,7 +133,9 @@ static void receive(struct kreplica *p, const struct kfollow_fetched *r, struct 
         on_idle(p);
     }
     // Its own retention may have got there first. The leader deletes objects only when it is told.
-    if (has_new_start && p->tier && p->follow.state == KFOLLOW_REQUESTED) {
+    if (p->follow.state == KFOLLOW_REQUESTED &&
+        ((has_new_start && p->tier) ||
+         kfetcher_recovers(p) != (p->follow.fetcher->lane == KFETCHER_RECOVERY))) {
         kfetcher_resume(p);
     }
 }
@@ -165,12 +168,21 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
 
 static void on_partition_appended(struct kstore_task *t, struct kwork *w)
 {
-    (void)t;
+    struct kfetcher *f = t->owner;
+    f->pace.fetched += w->error ? 0 : (double)(w->state.end - kreplica_of(w)->log.state.end);
     kfetcher_on_changed(w, w->follow.batches.n);
 }
 
 static void on_appended(struct kstore_task *t)
 {
+    struct kfetcher *f = t->owner;
+    if (f->lane == KFETCHER_RECOVERY) {
+        size_t bytes = 0;
+        for (int32_t i = 0; i < t->work_n; i++) {
+            bytes += t->work[i].follow.batches.n;
+        }
+        kfetcher_on_paced_fetch(f, bytes);
+    }
     t->work_n = 0;
 }
 
@@ -192,6 +204,7 @@ void kfetcher_take_records(struct kfetcher *f, const struct fetch_response *resp
     if (f->append.work_n) {
         kpeer_keep_response(&f->peer, &f->response);
         f->append.op = KSTORE_FOLLOW;
+        f->append.owner = f;
         f->append.on_work = on_partition_appended;
         f->append.done = on_appended;
         kstore_put(f->rm->store, &f->append);

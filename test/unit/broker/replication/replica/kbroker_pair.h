@@ -25,10 +25,10 @@ static struct {
     // What connects follower i with the other broker: its own connection, and that of the leader.
     uint32_t out[MEMBERS + 1], in[MEMBERS + 1];
     size_t asked[MEMBERS + 1], answered[MEMBERS + 1]; // bytes that were delivered
-    struct side { // the same for the connection of broker i's scrubber
+    struct side { // the same for broker i's scrubber, and for its recoveries
         uint32_t out, in;
         size_t asked, answered;
-    } side[MEMBERS + 1];
+    } side[MEMBERS + 1], recovery[MEMBERS + 1];
     bool cut;
     bool are_kafka; // each takes the other one for a broker of Apache Kafka
     int32_t starts; // of broker 2, as the leader knows
@@ -112,14 +112,25 @@ static inline bool connect(int32_t id)
     while (f && f->peer.conn != conn) {
         f = LIST_NEXT(f, link);
     }
-    if (conn && !f) {
-        w.side[id] = (struct side){.out = conn, .in = krig_connect(leader)};
+    if (conn && (!f || f->lane == KFETCHER_RECOVERY)) {
+        (f ? w.recovery : w.side)[id] = (struct side){.out = conn, .in = krig_connect(leader)};
     } else if (conn) {
         w.out[id] = conn;
         w.in[id] = krig_connect(leader);
         w.asked[id] = w.answered[id] = 0;
     }
     return conn != 0;
+}
+
+static inline bool run_side(int32_t id, struct side *s)
+{
+    struct krig *leader = w.r[MEMBERS + 1 - id];
+    if (!s->out) {
+        return false;
+    }
+    bool has_asked = carry(w.r[id], s->out, &s->asked, leader, s->in);
+    krig_turn(leader);
+    return carry(leader, s->in, &s->answered, w.r[id], s->out) || has_asked;
 }
 
 static inline void run(void)
@@ -130,12 +141,8 @@ static inline void run(void)
             struct krig *leader = w.r[MEMBERS + 1 - id];
             krig_turn(w.r[id]);
             busy |= connect(id);
-            struct side *s = &w.side[id];
-            if (s->out) {
-                busy |= carry(w.r[id], s->out, &s->asked, leader, s->in);
-                krig_turn(leader);
-                busy |= carry(leader, s->in, &s->answered, w.r[id], s->out);
-            }
+            busy |= run_side(id, &w.side[id]);
+            busy |= run_side(id, &w.recovery[id]);
             if (w.out[id]) {
                 busy |= carry(w.r[id], w.out[id], &w.asked[id], leader, w.in[id]);
                 krig_turn(leader);
@@ -158,7 +165,10 @@ static inline void drop_connections(int32_t id)
     if (w.side[other].out) {
         krig_disconnect(w.r[other], w.side[other].out);
     }
-    w.out[1] = w.out[2] = w.side[1].out = w.side[2].out = 0;
+    if (w.recovery[other].out) {
+        krig_disconnect(w.r[other], w.recovery[other].out);
+    }
+    w.out[1] = w.out[2] = w.side[1].out = w.side[2].out = w.recovery[1].out = w.recovery[2].out = 0;
 }
 
 static inline void pass_ms(int64_t ms)
