@@ -11,6 +11,7 @@
 
 #include "broker/server/parts.h"
 #include "sim/broker/operator.h"
+#include "sim/broker/user.h"
 
 enum { LOOK_MS = 20, SLOW_JOB_MS = 400, PATIENCE_S = 300, REST_DELAYS = 5 };
 
@@ -143,6 +144,18 @@ static void await_rest(struct drill *d, int32_t back_a, int32_t back_b)
     }
 }
 
+// Nothing shows the slowness of a broker that writes nothing.
+static bool has_load(const struct cluster *c, int32_t id)
+{
+    bool does = false;
+    for (int32_t i = 0; i < STEADY_PARTITIONS; i++) {
+        const struct kreplica *p =
+            kreplica_get(&c->brokers[id].run.broker->replicas, slice_str(topic_names[STEADY]), i);
+        does |= p && p->state == KREPLICA_OPEN;
+    }
+    return does;
+}
+
 void drill_healing(struct operator_state *o)
 {
     struct cluster *c = o->cluster;
@@ -159,7 +172,7 @@ void drill_healing(struct operator_state *o)
                       o->voters & 1U << c->brokers[slow].host->index;
     uint64_t which = world_below(w, are_voters || n < 4 ? 2 : 4);
     d.lost = which != 0 ? lost : -1;
-    d.slow = which != 1 ? slow : -1;
+    d.slow = which != 1 && has_load(c, slow) ? slow : -1;
     report_line(&w->report, "broker %d is lost, and broker %d is slow", d.lost, d.slow);
     if (d.lost >= 0) {
         o->started &= ~(1U << c->brokers[lost].host->index);

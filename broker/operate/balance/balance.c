@@ -97,12 +97,17 @@ static bool shrink(struct planner *p, int32_t i, struct kitem *it)
     return it->among_n >= it->at_n || refuse(p, KBALANCE_NOT_OPEN, i, closed);
 }
 
+// The replicas at closed brokers stay, and the others may go only to new brokers.
 static void confine_to_new(struct planner *p, struct kitem *it)
 {
-    int32_t *among = new_ints(&p->scratch, it->from_n + p->new_n);
-    memcpy(among, it->from, (size_t)it->from_n * sizeof(*among));
+    int32_t *among = new_ints(&p->scratch, it->from_n + p->new_n), last = it->at_n;
     it->among = among;
-    it->among_n = it->from_n;
+    for (int32_t k = 0; k < it->from_n; k++) {
+        int32_t b = it->from[k];
+        it->at[p->replicas.is_open[b] ? --last : it->fixed_n++] = b;
+        among[it->among_n] = b;
+        it->among_n += p->replicas.is_open[b];
+    }
     for (int32_t k = 0; k < p->new_n; k++) {
         among[it->among_n] = p->new_brokers[k];
         it->among_n += kitem_cost(it, p->new_brokers[k]);
@@ -128,6 +133,10 @@ static bool read_partition(struct planner *p, int32_t i, struct kitem *it)
     if (n < x->replicas_n) {
         return shrink(p, i, it);
     }
+    if (p->new_n && c->goal == KBALANCE_EVEN && !stays) {
+        confine_to_new(p, it);
+        return true;
+    }
     int32_t kept = 0, fenced = 0;
     for (int32_t k = 0; k < x->replicas_n; k++) {
         int32_t b = x->replicas[k];
@@ -141,9 +150,6 @@ static bool read_partition(struct planner *p, int32_t i, struct kitem *it)
         }
     }
     it->fixed_n = stays || c->goal != KBALANCE_EVEN || c->keeps_replicas ? kept : 0;
-    if (p->new_n && c->goal == KBALANCE_EVEN && !stays) {
-        confine_to_new(p, it);
-    }
     return stays || n - fenced <= p->replicas.open_n || refuse(p, KBALANCE_FEW_BROKERS, i, -1);
 }
 
@@ -203,7 +209,8 @@ static void even_leaders(struct planner *p)
     for (int32_t i = 0; i < l->items_n; i++) {
         const struct kitem *r = &p->replicas.items[i];
         bool is_kept = kbalance_has(r->at, r->at_n, r->from[0]);
-        bool is_free = p->c->goal == KBALANCE_EVEN && !is_left_alone(p, &p->c->partitions[i]);
+        bool is_free = p->c->goal == KBALANCE_EVEN && !is_left_alone(p, &p->c->partitions[i]) &&
+                       !p->c->brokers[r->from[0]].is_fenced;
         at[i] = is_kept ? r->from[0] : -1;
         l->items[i] = (struct kitem){.at = &at[i],
                                      .at_n = 1,
@@ -214,7 +221,7 @@ static void even_leaders(struct planner *p)
                                      .fixed_n = is_kept && !is_free,
                                      .topic = r->topic,
                                      .bytes = r->bytes};
-        if (!is_kept) {
+        if (!is_kept || (is_free && p->new_n)) {
             omit_fenced(p, &l->items[i]);
         }
     }

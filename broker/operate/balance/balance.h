@@ -41,7 +41,7 @@ struct kbalance_broker {
     bool is_fenced;   // it is down, but keeps its replicas in a drain and for a higher factor
     bool is_cordoned; // takes no replicas. KBALANCE_EVEN leaves its partitions alone
     bool is_leaving;  // only with KBALANCE_DRAIN
-    bool is_new;      // if a broker is, KBALANCE_EVEN copies replicas only to such brokers
+    bool is_new; // if a broker is, KBALANCE_EVEN copies only to such ones, and allows fenced ones
 };
 
 struct kbalance_partition {

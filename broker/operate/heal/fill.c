@@ -29,9 +29,6 @@ static bool unpin(const struct kheal_planner *p, struct kheal_balance *to, int64
     for (int32_t i = 0; i < p->c->partitions_n; i++) {
         const struct kheal_partition *x = &p->c->partitions[i];
         bool may = x->created < position;
-        for (int32_t k = 0; k < x->replicas_n; k++) {
-            may &= !to->brokers[x->replicas[k].broker].is_down;
-        }
         to->partitions[i].is_pinned = !may || !kheal_is_settled(x);
         has_unsettled |= may && !kheal_is_settled(x);
     }

@@ -488,6 +488,18 @@ static void test_a_new_broker_takes_only_from_older_topics(void **state)
     assert_int_equal(w.brokers[3].record.role, KHEAL_SERVING);
 }
 
+static void test_a_slow_broker_does_not_keep_a_new_one_empty(void **state)
+{
+    (void)state;
+    begin_calm("abc", 30, 3);
+    w.nodes[2].write_ms = 2500;
+    add_broker("a");
+    run(2 * DELAY);
+    assert_int_equal(count_replicas(3), 15);
+    assert_int_equal(count_replicas(2), 30);
+    assert_int_equal(count_leaders(2), 0);
+}
+
 static void test_an_uneven_cluster_is_left_alone(void **state)
 {
     (void)state;
@@ -705,6 +717,7 @@ int main(void)
         cmocka_unit_test(test_a_lost_zone_is_waited_for),
         cmocka_unit_test(test_brokers_that_differ_block_all_moves),
         cmocka_unit_test(test_a_new_broker_takes_only_from_older_topics),
+        cmocka_unit_test(test_a_slow_broker_does_not_keep_a_new_one_empty),
         cmocka_unit_test(test_an_uneven_cluster_is_left_alone),
         cmocka_unit_test(test_replicas_are_spread_over_the_racks),
         cmocka_unit_test(test_a_full_disk_is_relieved_as_far_as_others_have_room),
