@@ -9,10 +9,18 @@ enum {
     SOON_MS = 2 * HOLD_MAX_MS
 };
 
-static struct kevent event_of(enum kevent_kind kind, const char *finding)
+struct look {
+    struct kloop *loop;
+    const struct logger *log;
+    struct arena mem;
+};
+
+static void report(const struct look *l, struct kevent e, const char *finding)
 {
-    return (struct kevent){
-        .kind = kind, .object_type = SLICE_LIT("finding"), .object = slice_str(finding)};
+    e.object_type = SLICE_LIT("finding");
+    e.object = slice_str(finding);
+    kevent_log(l->log, &e);
+    kevent_record(l->loop, &e);
 }
 
 static void begin(struct ktracked *x, struct mono now)
@@ -25,11 +33,11 @@ static void begin(struct ktracked *x, struct mono now)
 }
 
 // A finding that gets worse is reported again.
-static void on_seen(struct ktracked *x, struct kloop *loop, const struct kfinding_kind *kind,
+static void on_seen(struct ktracked *x, struct look *l, const struct kfinding_kind *kind,
                     const struct kfindings_entry *f)
 {
     static const char *const severities[] = {"notice", "degraded", "failing"};
-    struct mono now = loop->env->now;
+    struct mono now = l->loop->env->now;
     x->severity = f->severity;
     if (x->is_open ? f->severity <= x->reported
                    : mono_diff_ms(now, x->changed) < kind->delay_s * 1000LL) {
@@ -39,23 +47,30 @@ static void on_seen(struct ktracked *x, struct kloop *loop, const struct kfindin
         begin(x, now);
     }
     x->reported = f->severity;
-    struct kevent e = event_of(KEVENT_finding_began, kind->name);
-    e.new_value = slice_str(severities[f->severity]);
-    kevent_report(loop, e, "%s: %s", kind->name, f->text);
+    report(l,
+           (struct kevent){.kind = KEVENT_finding_began,
+                           .new_value = slice_str(severities[f->severity]),
+                           .text = slice_str(arena_fmt(&l->mem, "%s: %s", kind->name, f->text))},
+           kind->name);
 }
 
-static void on_absent(struct ktracked *x, struct kloop *loop, const struct kfinding_kind *kind)
+static void on_absent(struct ktracked *x, struct look *l, const struct kfinding_kind *kind)
 {
-    if (x->is_open && mono_diff_ms(loop->env->now, x->changed) >= x->hold_ms) {
+    struct mono now = l->loop->env->now;
+    if (x->is_open && mono_diff_ms(now, x->changed) >= x->hold_ms) {
         x->is_open = false;
-        x->ended = loop->env->now;
-        kevent_report(loop, event_of(KEVENT_finding_ended, kind->name), "%s has ended after %lld s",
-                      kind->name, (long long)mono_diff_ms(x->changed, x->began) / 1000);
+        x->ended = now;
+        const char *text = arena_fmt(&l->mem, "%s has ended after %lld s", kind->name,
+                                     (long long)mono_diff_ms(x->changed, x->began) / 1000);
+        report(l, (struct kevent){.kind = KEVENT_finding_ended, .text = slice_str(text)},
+               kind->name);
     }
 }
 
-void ktracker_take(struct ktracker *t, struct kloop *loop, const struct kfindings *all)
+void ktracker_take(struct ktracker *t, struct kloop *loop, const struct logger *log,
+                   const struct kfindings *all)
 {
+    struct look l = {.loop = loop, .log = log};
     const struct kfindings_entry *worst[KFINDING_KINDS_MAX] = {0};
     for (const struct kfindings_entry *f = all->v; f < all->v + all->n; f++) {
         size_t i = kfinding_kind_of(f->kind);
@@ -68,11 +83,12 @@ void ktracker_take(struct ktracker *t, struct kloop *loop, const struct kfinding
             x->changed = loop->env->now;
         }
         if (worst[i]) {
-            on_seen(x, loop, &kfinding_kinds[i], worst[i]);
+            on_seen(x, &l, &kfinding_kinds[i], worst[i]);
         } else {
-            on_absent(x, loop, &kfinding_kinds[i]);
+            on_absent(x, &l, &kfinding_kinds[i]);
         }
     }
+    arena_fini(&l.mem);
 }
 
 bool ktracker_shows(const struct ktracker *t, const char *kind)

@@ -15,6 +15,7 @@
 #include "broker/base/findings.h"
 
 struct kloop;
+struct logger;
 
 enum { KTRACKER_LOOK_MS = 10000 }; // between two looks that nobody has asked for
 
@@ -29,8 +30,9 @@ struct ktracker {
     } kinds[KFINDING_KINDS_MAX];
 };
 
-// `all` has the findings of one look.
-void ktracker_take(struct ktracker *t, struct kloop *loop, const struct kfindings *all);
+// `all` has the findings of one look. The loop of a controller has its own logger.
+void ktracker_take(struct ktracker *t, struct kloop *loop, const struct logger *log,
+                   const struct kfindings *all);
 // Whether `reeve kafka status` is to get a finding of the last look.
 bool ktracker_shows(const struct ktracker *t, const char *kind);
 void ktracker_put_metrics(const struct ktracker *t, struct prom *p);

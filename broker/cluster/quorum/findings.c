@@ -23,7 +23,7 @@ static void look(void *quorum)
             level > q->findings.of_certificates ? level : q->findings.of_certificates;
     }
     kquorum_port_find(&q->port, true, &all);
-    ktracker_take(&q->findings.tracker, &q->loop, &all);
+    ktracker_take(&q->findings.tracker, &q->loop, &q->log, &all);
     arena_fini(&all.mem);
     kloop_after(&q->loop, &q->findings.timer, KTRACKER_LOOK_MS);
 }

@@ -101,7 +101,7 @@ static void look(struct kfinder *f, struct kfindings *all)
     }
     f->find_above(f->owner, all);
     if (h->loop->phase == KPHASE_RUNNING) {
-        ktracker_take(&f->tracker, h->loop, all);
+        ktracker_take(&f->tracker, h->loop, &h->env->log, all);
     }
 }
 

@@ -237,7 +237,11 @@ def test_a_loss_and_a_certificate_that_expires_raise_alerts(tmp_path):
         c.start().wait_brokers_known()
         shell = kshell.Shell(controller.address)
         c.create("t", [[ahead.id, behind.id]], {"unclean.leader.election.enable": "true"})
+        behind.stop()
+        shell.run("status")
+        behind.start()
         shell.ok("status", "--wait", "30s")
+        assert not [node.id for node in c.nodes if "[finding_" in node.log(0)]
         prometheus.await_data(f"count({UNCLEAN_ELECTIONS} == 0) > 0")
         assert "firing" not in prometheus.alerts().values()
 
