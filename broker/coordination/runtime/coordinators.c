@@ -27,7 +27,7 @@ static size_t batch_max_of_groups(const void *of, int32_t partition)
     int16_t error;
     const struct kreplica *p =
         kreplica_find(rt->replicas, SLICE_LIT(KGROUPS_TOPIC), partition, -1, &error);
-    if (!p || !kpart_has_enough(&p->core) || rt->store->dirs_full[p->log.dir]) {
+    if (!p || !kpart_has_enough(&p->core) || kspace_refuses_groups(rt->store, p->log.dir)) {
         return 0;
     }
     const struct ktopic_conf *conf = &p->topic->conf;

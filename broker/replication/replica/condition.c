@@ -28,11 +28,16 @@ static bool is_in_isr(const struct kreplicas *rm, const struct kcluster_partitio
     return state && kcluster_ids_have(state->isr, state->isr_n, rm->self);
 }
 
-// The list of remote segments goes on in the reserve of a full disk (store/space.c).
+// The list of remote segments goes on in the reserve of a full disk, and groups in its first half
+// (store/space.c).
 static bool is_full(const struct kreplica *p)
 {
-    return p->rm->store->dirs_full[atomic_load(&p->log.dir)] &&
-           !(p->topic && kremote_settings_is_list(p->rm->set, p->topic->name.name));
+    size_t dir = atomic_load(&p->log.dir);
+    struct slice topic = p->topic ? p->topic->name.name : SLICE_LIT("");
+    if (slice_eq_str(topic, KGROUPS_TOPIC)) {
+        return kspace_refuses_groups(p->rm->store, dir);
+    }
+    return p->rm->store->dirs_full[dir] && !kremote_settings_is_list(p->rm->set, topic);
 }
 
 static enum kflaw flaw_of(const struct kreplica *p)

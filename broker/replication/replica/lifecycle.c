@@ -115,6 +115,7 @@ static void begin_task(struct kreplica *p, enum kstore_task_op op, int32_t epoch
         t->work.open.is_relied_on = op == KSTORE_OPEN && kcondition_is_relied_on(p);
         t->work.open.conf = kreplicas_log_conf(p->rm, &p->topic->conf);
         t->work.open.conf.uses_reserve = kremote_settings_is_list(p->rm->set, p->topic->name.name);
+        t->work.open.conf.uses_spare = slice_eq_str(p->topic->name.name, KGROUPS_TOPIC);
         t->work.open.conf.internal = p->listener != NULL;
         t->work.open.conf.may_lose_unsynced =
             p->topic->conf.flush_messages != 1 && krules_of(p->rm->meta)->compares_logs;

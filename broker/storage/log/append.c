@@ -223,7 +223,8 @@ static int16_t write_batches(struct plog *log, const struct slice *pieces, size_
                              struct wall now)
 {
     enum err e = log->failed ? ERR_IO : plog_txnindex_write(log, plog_active(log)->base);
-    e = !e && log->dir->refuses_appends && !log->conf.uses_reserve ? ERR_NOSPACE : e;
+    bool is_exempt = log->conf.uses_reserve || (log->conf.uses_spare && log->dir->has_spare);
+    e = !e && log->dir->refuses_appends && !is_exempt ? ERR_NOSPACE : e;
     for (size_t i = 0, k; i < n && !e; i += k ? k : 1) {
         k = n - i > 1 ? count_fitting(log, pieces + i, n - i, now) : 0;
         e = k ? write_run(log, pieces + i, k, now) : write_piece(log, pieces[i], now);

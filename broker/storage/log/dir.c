@@ -558,6 +558,11 @@ const uint8_t *plog_dir_id(const struct plog_dir *d)
     return d->id;
 }
 
+void plog_dir_set_spare(struct plog_dir *d, bool has_spare)
+{
+    d->has_spare = has_spare;
+}
+
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses)
 {
     d->refuses_appends = refuses;

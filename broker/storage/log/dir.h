@@ -65,6 +65,7 @@ struct plog_dir {
     uint8_t journal_tail[ENV_BLOCK]; // the block in which its last write has ended
     bool guards_journal;
     _Atomic bool refuses_appends;
+    _Atomic bool has_spare;      // it refuses appends, but at least half of the reserve is free
     _Atomic uint64_t marks;      // that logs have made for it
     uint64_t strays;             // folders that were renamed so
     struct plog_future *futures; // only at startup

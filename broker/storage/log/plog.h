@@ -60,6 +60,7 @@ struct plog_space plog_space_of(struct env *env, const char *dir); // [cache]
 struct plog_space plog_dir_space(const struct plog_dir *d);        // [cache]
 // Lets all appends fail as if the disk were full. From any thread. [memory]
 void plog_dir_refuse_appends(struct plog_dir *d, bool refuses);
+void plog_dir_set_spare(struct plog_dir *d, bool has_spare); // see plog_conf.uses_spare
 
 // Every log that has a folder here, and what else the checkpoint files name. [memory]
 void plog_dir_each(const struct plog_dir *d,
@@ -104,6 +105,7 @@ struct plog_conf {
     bool internal;
     bool allows_unclean; // unclean.leader.election.enable
     bool uses_reserve;   // plog_dir_refuse_appends() does not apply to it
+    bool uses_spare;     // the same, while the directory has_spare
     // After a crash the controller does not rely on records above the recovery point.
     bool may_lose_unsynced;
     int64_t epochs_below; // for the opening: the controller has begun no other ones; 0: not known

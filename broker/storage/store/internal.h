@@ -340,11 +340,12 @@ struct kspace {
     struct kspace_dir {
         uint64_t needed;         // bytes that a refused write may have needed; 0: none was refused
         struct plog_space space; // for metrics, from the last probe
+        bool has_spare;          // as in struct plog_dir, from the last probe
         // Of the running probe.
         struct plog_space measured;
         const char *path;
         uint64_t wanted;
-        bool has_space, has_reserve;
+        bool has_space, has_reserve, finds_spare;
     } *dirs;
     uint64_t reserve; // bytes in each directory; 0: none
     size_t full_n;    // directories that are full

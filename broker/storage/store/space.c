@@ -9,6 +9,7 @@
 // topic be deleted. So on a controller each directory has a file in reserve. When the disk is full,
 // that file is removed, and appends are refused until it can be written again. A broker with tiered
 // storage has that reserve, too, because a segment leaves the disk only after its copy is recorded.
+// Groups may take the first half of it, so that consumers can still join and commit.
 #include "base/mem.h"
 #include "broker/storage/files/file.h"
 #include "broker/storage/store/store.h"
@@ -85,6 +86,8 @@ static void keep_reserve(struct kstore *store, size_t i)
     if (!d->has_space) {
         (void)!plog_small_remove(store->env, d->path, RESERVE_FILE);
     }
+    d->finds_spare = !d->has_space && has_space(store->env, d->path, store->space.reserve / 2);
+    plog_dir_set_spare(store->dirs[i], d->finds_spare);
 }
 
 static void probe(struct kstore *store, struct kstore_task *task)
@@ -120,6 +123,10 @@ static void on_probed(struct kstore_task *task)
     for (size_t i = 0; i < store->dirs_n; i++) {
         struct kspace_dir *d = &s->dirs[i];
         d->space = d->measured;
+        if (d->has_spare != d->finds_spare) {
+            d->has_spare = d->finds_spare;
+            store->dirs_changed = true;
+        }
         if (d->has_space && d->wanted && !s->is_due) {
             d->needed = 0;
         }
@@ -158,6 +165,11 @@ void kspace_measure(struct kstore *store, bool is_timed)
 {
     store->space.measures = true;
     store->space.wants_timing |= is_timed;
+}
+
+bool kspace_refuses_groups(const struct kstore *store, size_t dir)
+{
+    return store->dirs_full[dir] && !store->space.dirs[dir].has_spare;
 }
 
 // Whether an append has waited for so many suspicion timeouts.

@@ -111,5 +111,6 @@ void kspace_on_refused(struct kstore *store, size_t dir, int64_t bytes);
 void kspace_run(struct kstore *store, bool is_in_cluster); // in each round: begins a due probe
 // From now on the probes read the free space. With `is_timed`, the next one counts as a write.
 void kspace_measure(struct kstore *store, bool is_timed);
+bool kspace_refuses_groups(const struct kstore *store, size_t dir); // their records
 // Whether an append has waited for long, and the probe shows that the disk is the reason.
 bool kspace_disk_hangs(const struct kstore *store);

@@ -5,6 +5,8 @@ import subprocess
 import pytest
 from administer import move_logs
 from brokers import Broker, kcat
+from cluster import Cluster, small_topics
+from kshell import Shell
 from smalldisk import SmallDisk
 
 
@@ -39,6 +41,29 @@ def test_goes_on_when_there_is_space(small_disk, tmp_path):
         b.stop()
     finally:
         b.kill()
+
+
+def test_a_new_group_reads_while_all_disks_are_full(tmp_path):
+    with Cluster(tmp_path, properties={**small_topics(3), "log.segment.bytes": 4 << 20}) as c:
+        disks = [SmallDisk(tmp_path / f"disk{node.id}", 16 * 1024) for node in c.nodes]
+        for node, disk in zip(c.nodes, disks, strict=True):
+            c.stack.callback(disk.close)
+            node.launcher, node.properties["log.dirs"] = disk.launcher, f"{disk.path}/logs"
+        shell = Shell(c.start().wait_brokers_known().addresses)
+        c.create("t", [[1, 2, 3]])
+        shell.ok("produce", "t", input="before\n")
+        for node, disk in zip(c.nodes, disks, strict=True):
+            disk.fill()
+            node.wait_logged("no space left in log.dirs")
+        assert shell.ok("consume", "t", "-g", "new", "--timeout", "10s") == "before\n"
+        assert shell.ok("consume", "t", "-g", "new", "--timeout", "10s") == ""
+        assert f"no space left in {disks[0].path}/logs" in shell.run("status").stdout.decode()
+
+        for disk in disks:  # the other half of the reserve is the controllers'
+            disk.fill(leave=1 << 20)
+        reset = ["group", "reset", "new", "--to", "earliest", "--execute", "--timeout", "1s"]
+        c.wait(lambda: shell.run(*reset).returncode, "groups stop")
+        shell.ok("topic", "delete", "t", "--yes", "--purge")
 
 
 def test_a_partition_moves_away_from_a_full_disk_but_not_to_one(small_disk, tmp_path):
