@@ -134,7 +134,7 @@ groups:
           description: "Start the broker that is down. If all run, look for a slow disk, or for a throttle that is too low."
       - alert: ReeveIsrKeepsShrinking
         expr: |
-          sum by (job) (increase(kafka_server_replicamanager_isrshrinks_total[5m])) > 0 unless on (job)
+          sum by (job) (increase(reeve_broker_isr_departures_total[5m])) > 0 unless on (job)
           resets(kafka_network_requestmetrics_requests_total[10m]) > 0
         for: 30m
         labels: {severity: warning}

@@ -24,7 +24,7 @@ tests:
     input_series:
       - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="k",instance="a"}'
         values: 5x40
-      - series: 'kafka_server_replicamanager_isrshrinks_total{job="k",instance="a"}'
+      - series: 'reeve_broker_isr_departures_total{job="k",instance="a"}'
         values: 0+5x40
       - series: 'kafka_network_requestmetrics_requests_total{job="k",instance="b",request="Fetch"}'
         values: 9x7 1x32
@@ -267,7 +267,7 @@ tests:
   - name: one large shrink is fine, but lasting small ones are not
     interval: 1m
     input_series:
-      - series: 'kafka_server_replicamanager_isrshrinks_total{job="k",instance="a"}'
+      - series: 'reeve_broker_isr_departures_total{job="k",instance="a"}'
         values: 0 500x40 501+1x40
     alert_rule_test:
       - {eval_time: 35m, alertname: ReeveIsrKeepsShrinking}

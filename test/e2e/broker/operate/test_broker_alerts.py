@@ -242,7 +242,7 @@ def test_a_loss_and_a_certificate_that_expires_raise_alerts(tmp_path):
         behind.start()
         shell.ok("status", "--wait", "30s")
         assert not [node.id for node in c.nodes if "[finding_" in node.log(0)]
-        prometheus.await_data(f"count({UNCLEAN_ELECTIONS} == 0) > 0")
+        prometheus.await_data(f"count({UNCLEAN_ELECTIONS} == 0) == 3")
         assert "firing" not in prometheus.alerts().values()
 
         authority.issue("node", days=(-365, 1))
