@@ -114,11 +114,11 @@ def test_the_console_shows_both_sizes(pair, page):
     page.resize(1200, 800)
     page.open(pair.nodes[1].properties["console.listener"] + "/console")
     go(page, "#/topics?filter=orders")
-    see(page, "1.0 KiB, 6.0 KiB remote")
+    see(page, "1000 B, 5.9 KiB remote")
     go(page, "#/topics/orders/partitions")
     see(page, "Upload lag")
-    see(page, "1.0 KiB", "tbody")
-    assert column(page, 8) == ["1.0 KiB, 6.0 KiB remote"]
+    see(page, "1000 B", "tbody")
+    assert column(page, 8) == ["1000 B, 5.9 KiB remote"]
     page_steps.look(page, "tiered")
     go(page, "#/topics/plain/partitions")
     see(page, "0 B", "tbody")
