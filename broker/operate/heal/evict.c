@@ -10,18 +10,21 @@
 #include "broker/operate/heal/planner.h"
 
 enum {
-    PICKS_MAX = 8,        // of one partition at a time
-    LOST_PERCENT = 95,    // a lost replica is worth a fuller disk
-    PASSES = 3,           // each leaves out the brokers at which the last one has found no room
+    PICKS_MAX = 8,     // of one partition at a time
+    LOST_PERCENT = 95, // a lost replica is worth a fuller disk
+    PASSES = 3,        // each leaves out the brokers that lack room for what the last one refused
     WORTH_OF_DISK = 10000 // a replica smaller than this part of its disk does not relieve it
 };
+
+static const char no_room[] =
+    "no other broker has room for the replicas; add a broker, or make room";
 
 struct eviction {
     struct kheal_planner *p;
     struct kheal_balance balance;
     int64_t percent;
     bool is_urgent;  // a copy matters more than the spread over racks
-    int32_t open_n;  // brokers that take replicas
+    int64_t *rooms;  // of each broker; negative: it takes no replicas
     const char *why; // a replica that the cause wants to move has to stay
 };
 
@@ -32,11 +35,33 @@ static struct eviction begin(struct kheal_planner *p, bool is_urgent)
     struct eviction e = {.p = p,
                          .balance = kheal_balance_of(p, KBALANCE_DRAIN, percent, PICKS_MAX),
                          .percent = percent,
-                         .is_urgent = is_urgent};
+                         .is_urgent = is_urgent,
+                         .rooms = arena_alloc(p->mem, (size_t)p->c->brokers_n * sizeof(*e.rooms))};
     for (int32_t b = 0; b < p->c->brokers_n; b++) {
-        e.open_n += !e.balance.brokers[b].is_down;
+        e.rooms[b] = kheal_room(p, b, percent);
     }
     return e;
+}
+
+// The brokers without a replica of the partition that have so much room, up to PICKS_MAX.
+static int32_t count_takers(const struct eviction *e, const struct kheal_partition *x,
+                            int64_t bytes)
+{
+    int32_t n = 0;
+    for (int32_t b = 0; b < e->p->c->brokers_n && n < PICKS_MAX; b++) {
+        n += e->rooms[b] >= bytes && !kheal_replica_at(x, b);
+    }
+    return n;
+}
+
+static int32_t count_picks(const struct eviction *e, int32_t partition)
+{
+    const struct kbalance_partition *x = &e->balance.partitions[partition];
+    int32_t n = 0;
+    for (int32_t k = 0; k < x->replicas_n; k++) {
+        n += x->replicas[k] >= e->p->c->brokers_n;
+    }
+    return n;
 }
 
 // The partition is not moving. False: no broker is left that could take the replica.
@@ -44,16 +69,14 @@ static bool pick(struct eviction *e, int32_t partition, int32_t place)
 {
     const struct kheal_partition *x = &e->p->c->partitions[partition];
     struct kbalance_partition *to = &e->balance.partitions[partition];
-    int32_t n = e->p->c->brokers_n, picked = 0, takers = e->open_n;
-    for (int32_t k = 0; k < x->replicas_n; k++) {
-        picked += to->replicas[k] >= n;
-        takers -= !e->balance.brokers[x->replicas[k].broker].is_down;
-    }
-    if (picked >= takers || picked == PICKS_MAX) {
-        e->why = "no other broker can take the replicas; add a broker, or make room";
+    int32_t picked = count_picks(e, partition);
+    if (picked >= count_takers(e, x, x->bytes)) {
+        e->why = picked < count_takers(e, x, 0)
+                     ? no_room
+                     : "no other broker can take the replicas; add a broker, or make room";
         return false;
     }
-    ((int32_t *)(uintptr_t)to->replicas)[place] = n + picked;
+    ((int32_t *)(uintptr_t)to->replicas)[place] = e->p->c->brokers_n + picked;
     to->is_pinned = false;
     return true;
 }
@@ -100,7 +123,7 @@ static bool keeps_racks(struct eviction *e, const struct kheal_move *m)
         may &= !is_rack_down(p, p->brokers[before[k]].rack);
     }
     if (!may) {
-        e->why = "the partitions would be in fewer racks; add a broker in that rack";
+        e->why = "the partitions would be in fewer racks; start or add a broker in that rack";
     }
     return may;
 }
@@ -114,32 +137,51 @@ static bool copies(const struct kheal_partition *x, const struct kheal_move *m)
     return does;
 }
 
+// The balancer does not know of room. It refuses all moves if one partition has too few brokers.
+static void close_below(struct eviction *e, int64_t bytes)
+{
+    const struct kheal_cluster *c = e->p->c;
+    for (int32_t b = 0; b < c->brokers_n; b++) {
+        e->rooms[b] = e->rooms[b] < bytes ? -1 : e->rooms[b];
+        e->balance.brokers[b].is_down = e->balance.brokers[b].is_fenced = e->rooms[b] < 0;
+    }
+    for (int32_t i = 0; i < c->partitions_n; i++) {
+        struct kbalance_partition *x = &e->balance.partitions[i];
+        if (!x->is_pinned && count_picks(e, i) > count_takers(e, &c->partitions[i], 0)) {
+            *x = kheal_pinned(e->p->mem, &c->partitions[i]);
+        }
+    }
+}
+
 // Returns whether another pass may find moves.
 static bool run_pass(struct eviction *e, struct kheal_remedy *to)
 {
     struct kheal_planner *p = e->p;
     struct kbalance_plan plan = kbalance_plan(&e->balance.cluster, p->mem);
-    bool has_closed = false;
+    int64_t refused = INT64_MAX; // the least bytes
     if (plan.refusal == KBALANCE_TOO_LARGE) {
         e->why = "the cluster is too large for the planner";
     }
     to->moves = arena_alloc(p->mem, (size_t)plan.moves_n * sizeof(*to->moves));
     for (const struct kbalance_move *m = plan.moves; m < plan.moves + plan.moves_n; m++) {
         struct kheal_move move = {m->partition, m->replicas_n, m->replicas};
-        int32_t full;
         must(m->replicas_n == p->c->partitions[m->partition].replicas_n);
         if (!copies(&p->c->partitions[m->partition], &move) || !keeps_racks(e, &move)) {
             continue;
         }
-        if (kheal_reserve(p, &move, e->percent, &full)) {
+        if (kheal_reserve(p, &move, e->percent)) {
             to->moves[to->moves_n++] = move;
         } else {
-            e->why = "no other broker has room for the replicas; add a broker, or make room";
-            e->balance.brokers[full].is_down = e->balance.brokers[full].is_fenced = true;
-            has_closed = true;
+            int64_t bytes = p->c->partitions[m->partition].bytes;
+            e->why = no_room;
+            refused = bytes < refused ? bytes : refused;
         }
     }
-    return has_closed && !to->moves_n;
+    if (to->moves_n || refused == INT64_MAX) {
+        return false;
+    }
+    close_below(e, refused);
+    return true;
 }
 
 static struct kheal_remedy finish(struct eviction *e, int32_t broker, const char *reason)
@@ -159,7 +201,7 @@ static struct kheal_remedy finish(struct eviction *e, int32_t broker, const char
 
 // ---- a lost broker or disk
 
-static bool is_lost(const struct kheal_planner *p, const struct kheal_replica *r)
+bool kheal_is_lost(const struct kheal_planner *p, const struct kheal_replica *r)
 {
     const struct kheal_standing *s = &p->brokers[r->broker];
     return s->is_gone || (r->is_offline && s->has_lost_disk);
@@ -216,7 +258,7 @@ struct kheal_remedy kheal_replace_lost(struct kheal_planner *p)
         const struct kheal_partition *x = &c->partitions[i];
         // Without a leader, a lost replica may have the only copy, and there is none to copy from.
         for (int32_t k = 0; x->leader >= 0 && x->bytes >= 0 && k < x->replicas_n; k++) {
-            if (is_lost(p, &x->replicas[k]) && !kheal_is_moving(x) && pick(&e, i, k)) {
+            if (kheal_is_lost(p, &x->replicas[k]) && !kheal_is_moving(x) && pick(&e, i, k)) {
                 picked = picked < 0 ? x->replicas[k].broker : picked;
             }
         }
@@ -273,21 +315,11 @@ static int largest_first(const void *x, const void *y)
                                 : a->partition - b->partition;
 }
 
-static bool fits_elsewhere(const struct eviction *e, const struct kheal_partition *x)
+// Picks the largest replicas of a disk. Returns whether there is one.
+static bool pick_largest(struct eviction *e, int32_t b, int32_t disk, struct candidate *all)
 {
-    bool fits = false;
-    for (int32_t b = 0; b < e->p->c->brokers_n && !fits; b++) {
-        fits = !kheal_replica_at(x, b) && kheal_room(e->p, b, e->percent) >= x->bytes;
-    }
-    return fits;
-}
-
-static struct kheal_remedy relieve(struct kheal_planner *p, int32_t b, int32_t disk)
-{
-    const struct kheal_cluster *c = p->c;
+    const struct kheal_cluster *c = e->p->c;
     const struct kheal_disk *d = &c->brokers[b].disks[disk];
-    struct eviction e = begin(p, false);
-    struct candidate *all = arena_alloc(p->mem, (size_t)p->brokers[b].replicas * sizeof(*all));
     size_t n = 0;
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct kheal_partition *x = &c->partitions[i];
@@ -297,35 +329,63 @@ static struct kheal_remedy relieve(struct kheal_planner *p, int32_t b, int32_t d
         }
     }
     qsort(all, n, sizeof(*all), largest_first);
-    int64_t excess = d->total / 100 * (100 - e.percent) - d->free;
+    int64_t excess =
+        d->total / 100 * (100 - e->percent) - d->free - c->brokers[b].watch.load.leaving_bytes;
+    bool has_any = false;
     for (size_t i = 0; i < n && excess > 0; i++) {
-        if (!fits_elsewhere(&e, &c->partitions[all[i].partition])) {
-            e.why = "no other broker has room for its replicas; add a broker, or make room";
-        } else if (pick(&e, all[i].partition, all[i].place)) {
+        if (pick(e, all[i].partition, all[i].place)) {
             excess -= all[i].bytes;
+            has_any = true;
         }
     }
-    return finish(&e, b,
-                  arena_fmt(p->mem, "a disk of broker %d is more than %d %% full", c->brokers[b].id,
-                            (int)c->conf.disk_percent));
+    return has_any;
 }
 
 struct kheal_remedy kheal_relieve_disk(struct kheal_planner *p)
 {
-    enum { DISKS_MAX = 4 }; // that are tried in one round
+    enum { PLANS_MAX = 4 }; // of the balancer in one round
     const struct kheal_cluster *c = p->c;
     struct kheal_remedy r = {0};
-    int32_t tried = 0;
-    for (int32_t b = 0; b < c->brokers_n; b++) {
-        for (int32_t i = 0; i < c->brokers[b].disks_n && !r.moves_n && tried < DISKS_MAX; i++) {
-            const struct kheal_disk *d = &c->brokers[b].disks[i];
-            if (kheal_is_full(&c->conf, d) && p->brokers[b].replicas) {
-                r = relieve(p, b, i);
-                tried++;
+    struct eviction e = {0};
+    struct candidate *all = NULL;
+    for (int32_t b = 0, plans = 0; b < c->brokers_n; b++) {
+        for (int32_t i = 0; i < c->brokers[b].disks_n && !r.moves_n && plans < PLANS_MAX; i++) {
+            if (!kheal_is_full(&c->conf, &c->brokers[b].disks[i]) || !p->brokers[b].replicas) {
+                continue;
             }
+            all = all ? all : arena_alloc(p->mem, (size_t)c->partitions_n * sizeof(*all));
+            e = e.p ? e : begin(p, false);
+            e.why = NULL;
+            bool has_picked = pick_largest(&e, b, i, all);
+            r = finish(&e, b,
+                       arena_fmt(p->mem, "a disk of broker %d is more than %d %% full",
+                                 c->brokers[b].id, (int)c->conf.disk_percent));
+            plans += has_picked;
+            e.p = has_picked ? NULL : p;
         }
     }
     return r;
+}
+
+void kheal_note_leaving(struct kheal_planner *p)
+{
+    const struct kheal_cluster *c = p->c;
+    int64_t *bytes = arena_zalloc(p->mem, (size_t)c->brokers_n * sizeof(*bytes));
+    for (const struct kheal_partition *x = c->partitions; x < c->partitions + c->partitions_n;
+         x++) {
+        for (const struct kheal_replica *r = x->replicas; r < x->replicas + x->replicas_n; r++) {
+            bytes[r->broker] +=
+                kheal_leaves(x, r) && kheal_is_on_full_disk(c, r) ? kheal_bounded(x->bytes) : 0;
+        }
+    }
+    for (int32_t b = 0; b < c->brokers_n; b++) {
+        struct kheal_load *load = &c->brokers[b].watch.load;
+        if (bytes[b] >= load->leaving_bytes ||
+            c->now_ms - load->leaving_at >= KHEAL_SHOWN_ROUNDS * c->conf.interval_ms) {
+            load->leaving_bytes = bytes[b];
+            load->leaving_at = c->now_ms;
+        }
+    }
 }
 
 // ---- racks

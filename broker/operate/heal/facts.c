@@ -41,6 +41,21 @@ const struct kheal_replica *kheal_replica_at(const struct kheal_partition *x, in
     return NULL;
 }
 
+bool kheal_leaves(const struct kheal_partition *x, const struct kheal_replica *r)
+{
+    bool does = x->target != NULL;
+    for (int32_t k = 0; does && k < x->target_n; k++) {
+        does = x->target[k] != r->broker;
+    }
+    return does;
+}
+
+bool kheal_is_on_full_disk(const struct kheal_cluster *c, const struct kheal_replica *r)
+{
+    return r->disk >= 0 && r->disk < c->brokers[r->broker].disks_n &&
+           kheal_is_full(&c->conf, &c->brokers[r->broker].disks[r->disk]);
+}
+
 bool kheal_may_lead(const struct kheal_planner *p, int32_t broker)
 {
     const struct kheal_broker *b = &p->c->brokers[broker];
@@ -53,7 +68,7 @@ int64_t kheal_room(const struct kheal_planner *p, int32_t broker, int64_t percen
 {
     const struct kheal_broker *b = &p->c->brokers[broker];
     if (!kheal_may_lead(p, broker) || b->is_cordoned || b->record.role == KHEAL_DRAINED ||
-        p->brokers[broker].has_offline) {
+        p->brokers[broker].has_offline || p->c->now_ms < b->watch.load.shunned_until) {
         return -1;
     }
     int64_t room = INT64_MAX / 2;
@@ -68,13 +83,12 @@ int64_t kheal_room(const struct kheal_planner *p, int32_t broker, int64_t percen
     return has_disk ? room - p->brokers[broker].growth : -1;
 }
 
-bool kheal_reserve(struct kheal_planner *p, const struct kheal_move *m, int64_t percent,
-                   int32_t *full)
+bool kheal_reserve(struct kheal_planner *p, const struct kheal_move *m, int64_t percent)
 {
     const struct kheal_partition *x = &p->c->partitions[m->partition];
     for (int32_t k = 0; k < m->replicas_n; k++) {
-        *full = m->replicas[k];
-        if (!kheal_replica_at(x, *full) && kheal_room(p, *full, percent) < x->bytes) {
+        if (!kheal_replica_at(x, m->replicas[k]) &&
+            kheal_room(p, m->replicas[k], percent) < x->bytes) {
             return false;
         }
     }
@@ -91,7 +105,7 @@ void kheal_obstruct(struct kheal_planner *p, const char *reason, const char *why
     }
 }
 
-static struct kbalance_partition pinned(struct arena *mem, const struct kheal_partition *x)
+struct kbalance_partition kheal_pinned(struct arena *mem, const struct kheal_partition *x)
 {
     int32_t *ids = arena_alloc(mem, (size_t)x->replicas_n * sizeof(*ids)), n = 0;
     for (int32_t k = 0; k < x->replicas_n; k++) {
@@ -123,7 +137,7 @@ struct kheal_balance kheal_balance_of(const struct kheal_planner *p, enum kbalan
                                      .is_leaving = !is_real};
     }
     for (int32_t i = 0; i < c->partitions_n; i++) {
-        to.partitions[i] = pinned(p->mem, &c->partitions[i]);
+        to.partitions[i] = kheal_pinned(p->mem, &c->partitions[i]);
     }
     to.cluster = (struct kbalance_cluster){.goal = goal,
                                            .brokers = to.brokers,

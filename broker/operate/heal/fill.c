@@ -22,6 +22,16 @@ static bool is_gain(const struct kheal_planner *p, const struct kheal_move *m)
                   : is_filling(p, m->replicas[0]) && !is_filling(p, x->replicas[0].broker);
 }
 
+// The broker that gets a replica by the move, or else the leadership.
+static int32_t find_winner(const struct kheal_planner *p, const struct kheal_move *m)
+{
+    int32_t k = m->replicas_n - 1;
+    while (k > 0 && kheal_replica_at(&p->c->partitions[m->partition], m->replicas[k])) {
+        k--;
+    }
+    return m->replicas[k];
+}
+
 // Returns whether a partition is pinned only until its replicas have caught up.
 static bool unpin(const struct kheal_planner *p, struct kheal_balance *to, int64_t position)
 {
@@ -59,15 +69,15 @@ struct kheal_remedy kheal_fill(struct kheal_planner *p)
     }
     bool has_unsettled = unpin(p, &balance, position);
     struct kbalance_plan plan = kbalance_plan(&balance.cluster, p->mem);
-    r.reason = arena_fmt(p->mem, "broker %d lacks its share", c->brokers[r.broker].id);
     r.moves = arena_alloc(p->mem, (size_t)plan.moves_n * sizeof(*r.moves));
     for (const struct kbalance_move *m = plan.moves; m < plan.moves + plan.moves_n; m++) {
         struct kheal_move move = {m->partition, m->replicas_n, m->replicas};
-        int32_t full;
-        if (is_gain(p, &move) && kheal_reserve(p, &move, percent, &full)) {
+        if (is_gain(p, &move) && kheal_reserve(p, &move, percent)) {
             r.moves[r.moves_n++] = move;
         }
     }
+    r.broker = r.moves_n ? find_winner(p, r.moves) : r.broker;
+    r.reason = arena_fmt(p->mem, "broker %d lacks its share", c->brokers[r.broker].id);
     for (int32_t b = 0; b < c->brokers_n && !r.moves_n && !has_unsettled; b++) {
         struct kheal_record *record = &c->brokers[b].record;
         if (balance.brokers[b].is_new) {

@@ -19,7 +19,7 @@
 
 enum kheal_mode { KHEAL_OFF, KHEAL_ADVISE, KHEAL_ACT };
 
-enum { KHEAL_MOVES_MAX = 256 }; // in progress at a time
+enum { KHEAL_MOVES_MAX = 256 }; // in progress for one cause
 
 // Each size, rate and time in the facts is at most this, so that sums cannot overflow.
 static inline int64_t kheal_bounded(int64_t n)
@@ -70,6 +70,10 @@ struct kheal_load {
     int64_t offline_ms;       // for how long it has had offline replicas
     int64_t delay_ms;         // of a write, in the last round with evidence; -1: there was none
     int64_t written_bytes;    // in a round, averaged over the last ones
+    int64_t added_at;         // a move was last seen to bring it a replica; -1: never
+    int64_t shunned_until;    // it gets no replicas, because it could not open the last ones
+    // What moves take from its full disks. The free space shows that late, so it falls late.
+    int64_t leaving_bytes, leaving_at;
 };
 
 // What one process has observed of a broker.
@@ -158,9 +162,11 @@ struct kheal_memory {
     int64_t sent_at;       // the planner's last batch
     int64_t hot_since;     // in each round since then, this broker has led too much traffic
     int32_t hot_id;
+    int32_t moving_n;  // the planner's moves in progress,
+    int64_t moving_at; // and since when they have been so many
 };
 
-#define KHEAL_NO_MEMORY ((struct kheal_memory){-1, -1, -1, -1, -1})
+#define KHEAL_NO_MEMORY ((struct kheal_memory){-1, -1, -1, -1, -1, 0, -1})
 
 struct kheal_cluster {
     struct kheal_conf conf;

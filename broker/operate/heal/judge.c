@@ -28,7 +28,8 @@ enum {
 
 struct kheal_watch kheal_watch_new(int64_t epoch, int64_t now_ms)
 {
-    return (struct kheal_watch){.epoch = epoch, .changed_at = now_ms, .load.delay_ms = -1};
+    return (struct kheal_watch){
+        .epoch = epoch, .changed_at = now_ms, .load = {.delay_ms = -1, .added_at = -1}};
 }
 
 void kheal_watch_presence(struct kheal_watch *w, const struct kheal_conf *conf, int64_t epoch,
@@ -55,7 +56,7 @@ static bool is_gone(const struct kheal_cluster *c, const struct kheal_watch *w)
                         : steady_ms < kheal_calm_ms(&c->conf) && keeps_failing;
 }
 
-static void take_brokers(struct kheal_planner *p)
+void kheal_take_brokers(struct kheal_planner *p)
 {
     const struct kheal_cluster *c = p->c;
     p->has_racks = true;
@@ -76,6 +77,9 @@ static void take_brokers(struct kheal_planner *p)
             s->replicas++;
             s->has_offline |= r->is_offline;
             s->growth += r->is_added && x->bytes > 0 ? x->bytes : 0;
+            if (r->is_added) {
+                c->brokers[r->broker].watch.load.added_at = c->now_ms;
+            }
         }
     }
 }
@@ -226,7 +230,7 @@ static enum kheal_role next_role(const struct kheal_planner *p, int32_t b, bool 
 {
     const struct kheal_broker *x = &p->c->brokers[b];
     const struct kheal_standing *s = &p->brokers[b];
-    if (x->watch.has_lost_replicas && !s->replicas) {
+    if ((x->watch.has_lost_replicas || s->is_spurned) && !s->replicas) {
         return KHEAL_DRAINED;
     }
     switch (x->record.role) {
@@ -273,7 +277,6 @@ void kheal_judge(struct kheal_planner *p)
     int64_t passed_ms = c->memory.judged_at < 0 ? 0 : c->now_ms - c->memory.judged_at;
     passed_ms = passed_ms < c->conf.interval_ms ? passed_ms : c->conf.interval_ms;
     c->memory.judged_at = c->now_ms;
-    take_brokers(p);
     for (int32_t b = 0; b < c->brokers_n; b++) {
         struct kheal_load *w = &c->brokers[b].watch.load;
         struct kheal_standing *s = &p->brokers[b];

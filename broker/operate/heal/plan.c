@@ -7,7 +7,7 @@
 // A batch has about so many bytes for each broker, so that later facts soon have an effect.
 #define BATCH_BYTES ((int64_t)1 << 30)
 
-enum { SHOWN_ROUNDS = 3 };
+enum { STALL_DELAYS = 4 }; // without the end of a move, after which the operator is told
 
 // ---- moves in progress
 
@@ -40,19 +40,54 @@ static bool is_reassigned(const struct kheal_partition *x)
     return is;
 }
 
+// Returns a broker for which a reassignment waits in vain, or -1.
+static int32_t find_awaited(const struct kheal_planner *p, const struct kheal_partition *x)
+{
+    for (const struct kheal_replica *r = x->replicas; r < x->replicas + x->replicas_n; r++) {
+        if (r->is_added && !r->is_removed && !r->is_in_sync &&
+            (p->brokers[r->broker].is_gone || r->is_offline)) {
+            return r->broker;
+        }
+    }
+    return -1;
+}
+
+// A reassignment that cannot end must not hold back the repair of all other partitions.
+static void note_user(struct kheal_planner *p, const struct kheal_partition *x)
+{
+    struct kheal_cluster *c = p->c;
+    int32_t awaited = find_awaited(p, x);
+    if (awaited >= 0) {
+        kheal_obstruct(
+            p,
+            arena_fmt(p->mem, "a user's reassignment waits for broker %d", c->brokers[awaited].id),
+            "that broker cannot take replicas; run `reeve kafka balance --cancel`");
+    } else if (x->leader >= 0 || x->target) {
+        c->memory.reassigned_at = c->now_ms;
+        p->is_disturbed |= is_reassigned(x);
+    }
+    // A move that has never been seen may have been lost instead.
+    for (int32_t k = 0; x->target && k < x->target_n && c->mode == KHEAL_ACT; k++) {
+        int32_t b = x->target[k];
+        if (b >= 0 && c->brokers[b].watch.load.added_at >= 0 &&
+            c->brokers[b].watch.load.added_at >= c->memory.sent_at) {
+            p->brokers[b].is_spurned = true;
+        }
+    }
+}
+
 // The metadata show a move or an election a little later. After that time, a partition that is not
 // on the way to its target has been changed by a user.
 static void follow_moves(struct kheal_planner *p)
 {
     struct kheal_cluster *c = p->c;
     bool is_early = c->memory.sent_at >= 0 &&
-                    c->now_ms - c->memory.sent_at < SHOWN_ROUNDS * c->conf.interval_ms;
+                    c->now_ms - c->memory.sent_at < KHEAL_SHOWN_ROUNDS * c->conf.interval_ms;
     for (struct kheal_partition *x = c->partitions; x < c->partitions + c->partitions_n; x++) {
         bool is_ours = x->target && heads_to_target(x), goes_on = is_reassigned(x);
         bool is_pending = x->target && !is_ours && is_early && is_known(x);
         if (!is_ours && !is_pending && (goes_on || x->target)) {
-            c->memory.reassigned_at = c->now_ms;
-            p->is_disturbed |= goes_on;
+            note_user(p, x);
         }
         x->elects = is_ours && !goes_on && c->mode == KHEAL_ACT && x->leader >= 0 &&
                     x->leader != x->target[0] && x->replicas->is_in_sync;
@@ -62,24 +97,50 @@ static void follow_moves(struct kheal_planner *p)
     }
 }
 
-// Returns a broker to which the partition is moving in vain, or -1. A replica that has joined the
-// ISR is a copy, and is not taken back.
-static int32_t find_lost_target(const struct kheal_planner *p, const struct kheal_partition *x)
+static void watch_progress(struct kheal_planner *p)
 {
-    int32_t lost = -1;
-    for (const struct kheal_replica *r = x->replicas; r < x->replicas + x->replicas_n; r++) {
-        const struct kheal_broker *b = &p->c->brokers[r->broker];
-        if (r->is_added && (r->is_in_sync || r->is_removed)) {
-            return -1;
-        }
-        const struct kheal_standing *s = &p->brokers[r->broker];
-        if (r->is_added &&
-            (s->is_gone || r->is_offline || b->record.role == KHEAL_SLOW ||
-             (r->disk >= 0 && b->disks[r->disk].free < b->disks[r->disk].total / 50))) {
-            lost = r->broker;
+    struct kheal_cluster *c = p->c;
+    if (p->moving_n != c->memory.moving_n) {
+        c->memory.moving_n = p->moving_n;
+        c->memory.moving_at = c->now_ms;
+    }
+    int64_t stall_ms = STALL_DELAYS * c->conf.delay_ms;
+    if (p->moving_n && c->now_ms - c->memory.moving_at >= stall_ms) {
+        kheal_obstruct(p, "it has begun moves",
+                       arena_fmt(p->mem,
+                                 "none has ended for %s; see `reeve kafka balance --status`",
+                                 kheal_duration(p->mem, stall_ms)));
+    }
+}
+
+// A replica that has joined the ISR is a copy, and is not taken back.
+static bool is_in_vain(const struct kheal_planner *p, const struct kheal_replica *r)
+{
+    const struct kheal_broker *b = &p->c->brokers[r->broker];
+    return r->is_added && !r->is_removed && !r->is_in_sync &&
+           (p->brokers[r->broker].is_gone || r->is_offline || b->record.role == KHEAL_SLOW ||
+            (r->disk >= 0 && b->disks[r->disk].free < b->disks[r->disk].total / 50));
+}
+
+// For each new replica that is taken back, an old one stays; one that is in sync, if possible.
+static struct kheal_move retreat(const struct kheal_planner *p, int32_t partition)
+{
+    const struct kheal_partition *x = &p->c->partitions[partition];
+    const struct kheal_replica *r, *end = x->replicas + x->replicas_n;
+    int32_t *ids = arena_alloc(p->mem, (size_t)x->replicas_n * sizeof(*ids)), n = 0;
+    for (r = x->replicas; r < end; r++) {
+        if (!r->is_removed && !is_in_vain(p, r)) {
+            ids[n++] = r->broker;
         }
     }
-    return lost;
+    for (int is_in_sync = 1; is_in_sync >= 0; is_in_sync--) {
+        for (r = x->replicas; r < end && n < x->target_n; r++) {
+            if (r->is_removed && !r->is_added && r->is_in_sync == is_in_sync) {
+                ids[n++] = r->broker;
+            }
+        }
+    }
+    return (struct kheal_move){partition, n, ids};
 }
 
 static struct kheal_remedy take_back(struct kheal_planner *p)
@@ -89,19 +150,15 @@ static struct kheal_remedy take_back(struct kheal_planner *p)
                                   arena_alloc(p->mem, (size_t)p->moving_n * sizeof(*to.moves))};
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct kheal_partition *x = &c->partitions[i];
-        int32_t lost =
-                    x->target && x->leader >= 0 && heads_to_target(x) ? find_lost_target(p, x) : -1,
-                n = 0;
-        if (lost < 0) {
-            continue;
+        int32_t lost = -1;
+        for (const struct kheal_replica *r = x->replicas;
+             x->target && x->leader >= 0 && r < x->replicas + x->replicas_n; r++) {
+            lost = is_in_vain(p, r) && heads_to_target(x) ? r->broker : lost;
         }
-        int32_t *ids = arena_alloc(p->mem, (size_t)x->replicas_n * sizeof(*ids));
-        for (int32_t k = 0; k < x->replicas_n; k++) {
-            ids[n] = x->replicas[k].broker;
-            n += !x->replicas[k].is_added;
+        if (lost >= 0) {
+            to.moves[to.moves_n++] = retreat(p, i);
+            to.broker = lost;
         }
-        to.moves[to.moves_n++] = (struct kheal_move){i, n, ids};
-        to.broker = lost;
     }
     if (to.moves_n) {
         to.reason = arena_fmt(p->mem, "broker %d cannot take the replicas that were moving to it",
@@ -151,6 +208,21 @@ static const char *why_brokers_differ(const struct kheal_planner *p)
         }
     }
     return NULL;
+}
+
+// The planner cannot tell whether a move to that broker would leave a partition in fewer racks.
+static const char *why_racks_are_unknown(const struct kheal_planner *p)
+{
+    const struct kheal_broker *with = NULL, *without = NULL;
+    for (int32_t b = p->c->brokers_n - 1; b >= 0; b--) {
+        if (p->brokers[b].is_up) {
+            *(p->c->brokers[b].rack ? &with : &without) = &p->c->brokers[b];
+        }
+    }
+    return with && without
+               ? arena_fmt(p->mem, "broker %d has no broker.rack, while broker %d has one; set it",
+                           without->id, with->id)
+               : NULL;
 }
 
 // So many brokers do not fail for good at once, and the others may not hold their replicas.
@@ -203,7 +275,7 @@ static const struct cause {
     [KHEAL_LOST_REPLICAS] = {kheal_replace_lost, true, false},
     [KHEAL_SLOW_LEADER] = {kheal_demote_slow, true, true},
     [KHEAL_SLOW_REPLICAS] = {kheal_vacate_slow, false, false},
-    [KHEAL_FULL_DISK] = {kheal_relieve_disk, false, false},
+    [KHEAL_FULL_DISK] = {kheal_relieve_disk, true, false},
     [KHEAL_RACKS] = {kheal_spread_racks, false, false},
     [KHEAL_NEW_BROKER] = {kheal_fill, false, false},
     [KHEAL_TRAFFIC] = {kheal_even_traffic, false, false},
@@ -220,16 +292,33 @@ static int64_t cost_of(const struct kheal_partition *x, const int32_t *replicas,
     return bytes;
 }
 
-// Returns how many of the moves begin now. Leaders and moves that are taken back have their own
-// limit, so that they never wait for copies.
-static int32_t cut_batch(const struct kheal_planner *p, const struct kheal_remedy *r, bool copies)
+// Whether the partition is moving for that urgent cause.
+static bool serves(const struct kheal_planner *p, const struct kheal_partition *x,
+                   enum kheal_cause i)
+{
+    bool does = false;
+    for (const struct kheal_replica *r = x->replicas; r < x->replicas + x->replicas_n; r++) {
+        does |= x->leader >= 0 && kheal_leaves(x, r) &&
+                (i == KHEAL_LOST_REPLICAS ? kheal_is_lost(p, r)
+                                          : i == KHEAL_FULL_DISK && kheal_is_on_full_disk(p->c, r));
+    }
+    return does;
+}
+
+// Returns how many of the moves begin now. Each urgent cause has its own limit, so that it never
+// waits for the copies of another.
+static int32_t cut_batch(const struct kheal_planner *p, const struct kheal_remedy *r,
+                         enum kheal_cause cause)
 {
     const struct kheal_cluster *c = p->c;
-    int32_t moving = copies ? p->moving_n : 0, n = 0;
+    int32_t moving = 0, n = 0;
     int64_t bytes = 0;
-    for (int32_t i = 0; i < c->partitions_n && copies; i++) {
-        const struct kheal_partition *x = &c->partitions[i];
-        bytes += x->target ? cost_of(x, x->target, x->target_n) : 0;
+    for (const struct kheal_partition *x = c->partitions; x < c->partitions + c->partitions_n;
+         x++) {
+        if (x->target && serves(p, x, cause)) {
+            moving++;
+            bytes += cost_of(x, x->target, x->target_n);
+        }
     }
     for (; n < r->moves_n && moving + n < KHEAL_MOVES_MAX; n++) {
         if (moving + n >= c->brokers_n && bytes >= BATCH_BYTES * c->brokers_n) {
@@ -246,6 +335,11 @@ static void mark(struct kheal_planner *p, const struct kheal_plan *plan)
     struct kheal_cluster *c = p->c;
     for (const struct kheal_move *m = plan->moves; m < plan->moves + plan->moves_n; m++) {
         struct kheal_partition *x = &c->partitions[m->partition];
+        for (const struct kheal_replica *r = x->replicas; r < x->replicas + x->replicas_n; r++) {
+            if (r->is_added && r->is_offline) { // or the next plan would choose it again
+                c->brokers[r->broker].watch.load.shunned_until = c->now_ms + c->conf.delay_ms;
+            }
+        }
         x->target = m->replicas;
         x->target_n = m->replicas_n;
         x->reassigns = !heads_to_target(x);
@@ -278,7 +372,7 @@ static struct kheal_plan plan_cause(struct kheal_planner *p, enum kheal_cause i)
                               .broker = r.broker < 0 ? -1 : p->c->brokers[r.broker].id,
                               .reason = r.reason,
                               .moves = r.moves,
-                              .moves_n = cut_batch(p, &r, !cause->is_safe),
+                              .moves_n = cut_batch(p, &r, i),
                               .needed_n = r.moves_n};
     if (i == KHEAL_LOST_TARGET) {
         return plan;
@@ -286,6 +380,9 @@ static struct kheal_plan plan_cause(struct kheal_planner *p, enum kheal_cause i)
     plan.wait = why_nothing_moves(p);
     const char *lasting = plan.wait ? NULL : why_brokers_differ(p);
     lasting = lasting || plan.wait || cause->is_safe ? lasting : why_outage_is_large(p);
+    lasting = lasting || plan.wait || cause->is_safe || i == KHEAL_TRAFFIC
+                  ? lasting
+                  : why_racks_are_unknown(p);
     if (lasting) {
         kheal_obstruct(p, r.reason, lasting);
         return (struct kheal_plan){0};
@@ -298,6 +395,7 @@ struct kheal_plan kheal_plan(struct kheal_cluster *c, struct arena *a)
 {
     struct kheal_planner p = {
         .c = c, .mem = a, .brokers = arena_alloc(a, (size_t)c->brokers_n * sizeof(*p.brokers))};
+    kheal_take_brokers(&p);
     follow_moves(&p);
     kheal_judge(&p);
     struct kheal_plan plan = {0};
@@ -307,11 +405,13 @@ struct kheal_plan kheal_plan(struct kheal_cluster *c, struct arena *a)
         }
     }
     plan = plan.moves_n ? plan : (struct kheal_plan){0};
+    watch_progress(&p);
     plan.obstacle = p.obstacle;
     plan.moving_n = p.moving_n;
     plan.is_due = plan.moves_n && !plan.wait && c->mode == KHEAL_ACT;
     if (plan.is_due) {
         mark(&p, &plan);
     }
+    kheal_note_leaving(&p);
     return plan;
 }

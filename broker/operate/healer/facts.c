@@ -168,6 +168,7 @@ static void take_brokers(const struct taking *x)
     struct kheal_cluster *c = &r->cluster;
     c->brokers_n = (int32_t)h->members_n;
     c->brokers = arena_alloc(&r->mem, h->members_n * sizeof(*c->brokers));
+    r->roles = arena_alloc(&r->mem, h->members_n * sizeof(*r->roles));
     for (size_t i = 0; i < h->members_n; i++) {
         int32_t id = h->members[i].id;
         const struct kcluster_broker *b = kbrokers_member(x->meta, id);
@@ -178,6 +179,7 @@ static void take_brokers(const struct taking *x)
             .is_cordoned = !kplacement_is_valid(h->rm->admin, &id, 1),
             .record = khealer_stored_record(x->meta, id),
             .watch = h->members[i].watch};
+        r->roles[i] = c->brokers[i].record.role;
     }
     for (const struct khealer_ask *a = r->asks; a < r->asks + r->asks_n; a++) {
         int32_t broker = index_of(h, a->id);

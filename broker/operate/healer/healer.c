@@ -138,7 +138,9 @@ static void end_round(struct khealer_round *r, bool is_stored)
 
 static void on_stored(void *round, const struct kcluster_update *result)
 {
-    end_round(round, !result->error);
+    struct khealer_round *r = round;
+    khealer_tell_stored(r, result);
+    end_round(r, !result->error);
 }
 
 // ---- planning
@@ -163,9 +165,6 @@ static void on_planned(struct kstore_task *t)
     if (!change) {
         end_round(r, true);
         return;
-    }
-    for (int32_t b = 0; b < r->cluster.brokers_n; b++) {
-        khealer_tell_role(r, &r->cluster.brokers[b]);
     }
     kchange_await(admin, &r->stored, change, on_stored, r);
     kchange_send(admin, change);
@@ -299,18 +298,23 @@ static void on_timer(void *healer)
 
 // ---- the metadata
 
-// A user's reassignment may begin and end between two rounds.
+// A user's reassignment may begin and end between two rounds. Only the controller's broker has
+// rounds that end `has_lost_replicas`, so the others end it when the planner moves replicas there.
 static void note_reassignment(struct khealer *h, const struct kcluster_topic *t, int32_t index)
 {
     const struct kcluster_partition *p = &t->partitions[index];
-    if ((!p->adding_n && !p->removing_n) || khealer_is_stored_move(h->rm->meta, t->name, index)) {
+    if ((!p->adding_n && !p->removing_n) || !h->rm->meta->ready) {
         return;
     }
-    h->memory.reassigned_at = mono_diff_ms(h->rm->env->now, (struct mono){0});
-    for (int32_t k = 0; k < p->removing_n; k++) {
-        struct khealer_member *m = khealer_member_get(h, p->removing[k]);
+    bool is_ours = khealer_is_stored_move(h->rm->meta, t, index);
+    if (!is_ours) {
+        h->memory.reassigned_at = mono_diff_ms(h->rm->env->now, (struct mono){0});
+    }
+    for (int32_t k = 0; k < p->removing_n + (is_ours ? p->adding_n : 0); k++) {
+        struct khealer_member *m = khealer_member_get(
+            h, k < p->removing_n ? p->removing[k] : p->adding[k - p->removing_n]);
         if (m) {
-            m->watch.has_lost_replicas = true;
+            m->watch.has_lost_replicas = !is_ours;
         }
     }
 }

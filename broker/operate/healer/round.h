@@ -29,6 +29,7 @@ struct khealer_round {
     bool is_overdue; // the asks that are still open are late
     struct kheal_cluster cluster;
     struct khealer_place *places; // for each partition
+    enum kheal_role *roles;       // for each broker, as it was stored
     struct mono observed;         // when the facts were taken
     struct kstore_task task;
     struct kheal_plan plan;
@@ -55,7 +56,9 @@ struct kheal_record khealer_stored_record(const struct kmetadata *meta, int32_t 
 typedef bool khealer_move_taker(void *owner, struct slice topic, int32_t partition,
                                 const int32_t *ids, int32_t n);
 bool khealer_stored_moves(const struct kmetadata *meta, khealer_move_taker *take, void *owner);
-bool khealer_is_stored_move(const struct kmetadata *meta, struct slice topic, int32_t partition);
+// Whether the partition is on the way to the replicas of a stored move.
+bool khealer_is_stored_move(const struct kmetadata *meta, const struct kcluster_topic *t,
+                            int32_t index);
 // Returns the change that stores the round's records and moves. NULL: they are stored already.
 struct kcluster_change *khealer_store(struct khealer_round *r);
 
@@ -64,7 +67,6 @@ struct kcluster_change *khealer_store(struct khealer_round *r);
 // "1,2,6", for indexes of brokers.
 const char *khealer_fmt_brokers(struct arena *mem, const struct kheal_cluster *c,
                                 const int32_t *brokers, int32_t n);
-void khealer_tell_role(struct khealer_round *r,
-                       const struct kheal_broker *b);      // before it is stored
+void khealer_tell_stored(struct khealer_round *r, const struct kcluster_update *result);
 void khealer_tell(struct khealer_round *r, bool has_sent); // the events of the round
 void khealer_forget_told(struct khealer *h);

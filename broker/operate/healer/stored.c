@@ -59,11 +59,19 @@ bool khealer_stored_moves(const struct kmetadata *meta, khealer_move_taker *take
     return goes_on;
 }
 
-bool khealer_is_stored_move(const struct kmetadata *meta, struct slice topic, int32_t partition)
+bool khealer_is_stored_move(const struct kmetadata *meta, const struct kcluster_topic *t,
+                            int32_t index)
 {
     char key[KTOPIC_NAME_MAX + 32];
-    snprintf(key, sizeof(key), "move/%.*s/%d", SLICE_ARG(topic), partition);
-    return kentity_value(entity_of(meta), key).p != NULL;
+    snprintf(key, sizeof(key), "move/%.*s/%d", SLICE_ARG(t->name), index);
+    struct slice rest = kentity_value(entity_of(meta), key);
+    const struct kcluster_partition *p = &t->partitions[index];
+    bool is = rest.p != NULL;
+    for (int32_t k = 0; k < p->replicas_n && is; k++) {
+        is = kcluster_ids_have(p->removing, p->removing_n, p->replicas[k]) ||
+             slice_number_or(slice_cut(&rest, ','), INT32_MAX, -1) == p->replicas[k];
+    }
+    return is && !rest.n;
 }
 
 // ---- writing

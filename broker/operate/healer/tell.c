@@ -95,14 +95,22 @@ static void tell_moves(struct khealer_round *r)
     ktext_set(&h->reason, slice_str(plan->reason));
 }
 
-void khealer_tell_role(struct khealer_round *r, const struct kheal_broker *b)
+void khealer_tell_stored(struct khealer_round *r, const struct kcluster_update *result)
 {
-    enum kheal_role before = khealer_stored_record(r->healer->rm->meta, b->id).role;
-    if (b->record.role == KHEAL_DRAINED && before != KHEAL_DRAINED) {
-        kevent_report(r->healer->rm->loop, event_about(r, KEVENT_healing_spares, b->id),
-                      "broker %d has been drained, so self-healing gives it no replicas until "
-                      "somebody else does",
-                      b->id);
+    if (result->error) {
+        is_news(&r->healer->obstacle,
+                arena_fmt(&r->mem, "it cannot write /config/%s; if that has been edited, delete it",
+                          KHEALING_ENTITY));
+        return;
+    }
+    for (int32_t i = 0; i < r->cluster.brokers_n; i++) {
+        const struct kheal_broker *b = &r->cluster.brokers[i];
+        if (b->record.role == KHEAL_DRAINED && r->roles[i] != KHEAL_DRAINED) {
+            kevent_report(r->healer->rm->loop, event_about(r, KEVENT_healing_spares, b->id),
+                          "broker %d has been drained, so self-healing gives it no replicas until "
+                          "somebody else does",
+                          b->id);
+        }
     }
 }
 

@@ -5,6 +5,7 @@ import shutil
 import statistics
 import time
 
+import administer
 import brokers
 import kshell
 import pytest
@@ -17,6 +18,7 @@ HEALING = {**QUICK, **small_topics(3), "console.listener": "off", "num.partition
            "self.healing.mode": "act", "self.healing.delay.ms": 1500,
            "self.healing.interval.ms": 300}
 SLOW_MS = 500
+STATE = "/config/healing/state"
 PLAIN = {"transactional_id": None, "producer_id": -1, "producer_epoch": -1}
 
 
@@ -77,12 +79,43 @@ def test_a_drained_broker_stays_empty_under_the_next_controller(tmp_path):
         shell(c).ok("topic", "create", "t")
         shell(c).ok("drain", 4, "--yes")
         c.wait(lambda: any("has been drained" in n.log(0) for n in c.nodes), "it is noticed")
-        first = c.nodes[c.nodes[0].ask("metadata", 9, topics=[])["controller_id"] - 1]
+        first = controller_of(c)
         lost = first if first.id != 4 else c.nodes[0]
         lost.kill()
         c.wait(lambda: "healing_blocked" in findings(c), "it cannot use broker 4")
         assert "no other broker can take" in findings(c)["healing_blocked"]
         assert not c.nodes[3].folders("t-?")
+
+
+def controller_of(c):
+    return c.nodes[c.live()[0].ask("metadata", 9, topics=[])["controller_id"] - 1]
+
+
+def test_an_old_reassignment_does_not_count_as_a_drain(tmp_path):
+    with cluster_of(tmp_path, 5) as c:
+        c.start().wait_brokers_known()
+        c.create("t", [[1, 2, 4], [2, 3, 4], [3, 5, 4], [5, 1, 4], [1, 2, 3]])
+        for index in range(5):  # each broker sees a move that takes a while
+            brokers.kcat(c.nodes[0], "-P", "-t", "t", "-p", index, stdin=("x" * 99999 + "\n") * 100)
+        assert administer.reassign(c.nodes[0].port, "t", [1, 2, 5]) == "NONE"
+        c.wait(lambda: set(c.nodes[0].partitions()["t", 0]["replica_nodes"]) == {1, 2, 5}, "a move")
+        c.nodes[3].kill()
+        wait_for_holders(c, {1, 2, 3, 5})
+        controller_of(c).replace(None)
+        c.nodes[3].start()
+        wait_for_holders(c, {1, 2, 3, 4, 5})
+
+
+def test_it_says_that_it_cannot_store_its_moves(on_service):
+    c = on_service(4, {**HEALING, "zookeeper.session.timeout.ms": 2000})
+    shell(c).ok("topic", "create", "t")
+    c.wait(lambda: c.znode(STATE), "the first round")
+    c.zk.set(STATE, b"{")
+    c.nodes[3].kill()
+    c.wait(lambda: STATE in findings(c).get("healing_blocked", ""), "the finding")
+    c.zk.delete(STATE)
+    wait_for_holders(c, {1, 2, 3})
+    c.wait(lambda: "healing_blocked" not in findings(c), "its end")
 
 
 def median_write_ms(client):

@@ -24,6 +24,8 @@ struct node {
     int64_t write_ms, lag_ms; // what it takes, and how far its leaders see it behind
     int64_t loaded_write_ms;  // instead, while it has replicas; 0: the same
     int64_t written, disk_bytes;
+    int64_t undeleted; // bytes of replicas that have left, and are freed a round later
+    bool refuses;      // the replicas that move to it are offline
     uint64_t retention;
     struct kheal_disk disk;
     struct kheal_lag lags[BROKERS];
@@ -34,6 +36,8 @@ struct log {
     int32_t replicas[FACTOR_MAX], to[FACTOR_MAX]; // the latter while it is reassigned
     int32_t stored[FACTOR_MAX], stored_n;         // the planner's move
     int64_t created, bytes, traffic;
+    bool is_stuck;  // its copies do not end
+    int32_t joined; // 1 + a new replica that is in sync all the same
     struct kheal_replica view[2 * FACTOR_MAX];
 };
 
@@ -141,12 +145,16 @@ static int32_t count_copies(const struct log *l)
 // What the controller does between two rounds.
 static void control(struct log *l)
 {
-    bool can_end = l->to_n && !w.are_copies_stuck;
+    bool can_end = l->to_n && !w.are_copies_stuck && !l->is_stuck;
     for (int32_t k = 0; k < l->to_n; k++) {
-        can_end &= works(l->to[k]) || has(l->replicas, l->n, l->to[k]);
+        can_end &=
+            (works(l->to[k]) && !w.nodes[l->to[k]].refuses) || has(l->replicas, l->n, l->to[k]);
     }
     if (can_end) {
         int32_t before = count_copies(l);
+        for (int32_t k = 0; k < l->n; k++) {
+            w.nodes[l->replicas[k]].undeleted += has(l->to, l->to_n, l->replicas[k]) ? 0 : l->bytes;
+        }
         memcpy(l->replicas, l->to, sizeof(l->to));
         l->n = l->to_n;
         l->to_n = 0;
@@ -167,12 +175,13 @@ static struct kheal_partition observe_log(struct log *l)
         int32_t b = k < l->to_n ? l->to[k] : l->replicas[k - l->to_n];
         bool had = has(l->replicas, l->n, b), is_removed = l->to_n && !has(l->to, l->to_n, b);
         if (k < l->to_n || !l->to_n || is_removed) {
-            l->view[n++] = (struct kheal_replica){.broker = b,
-                                                  .disk = works(b) ? 0 : -1,
-                                                  .is_in_sync = had && works(b),
-                                                  .is_offline = w.nodes[b].has_failed_disk,
-                                                  .is_added = !had,
-                                                  .is_removed = is_removed};
+            l->view[n++] = (struct kheal_replica){
+                .broker = b,
+                .disk = works(b) ? 0 : -1,
+                .is_in_sync = (had || l->joined == b + 1) && works(b),
+                .is_offline = w.nodes[b].has_failed_disk || (!had && w.nodes[b].refuses),
+                .is_added = !had,
+                .is_removed = is_removed};
             w.nodes[b].disk.free -= had ? l->bytes : 0;
         }
     }
@@ -192,7 +201,8 @@ static void observe_node(int32_t b)
     struct node *x = &w.nodes[b];
     struct kheal_broker *to = &w.brokers[b];
     bool reports = !x->is_down && !x->is_old;
-    x->disk = (struct kheal_disk){x->disk_bytes, x->disk_bytes, !x->has_failed_disk};
+    x->disk = (struct kheal_disk){x->disk_bytes, x->disk_bytes - x->undeleted, !x->has_failed_disk};
+    x->undeleted = 0;
     to->report = reports ? KHEAL_REPORTED : KHEAL_UNREPORTED;
     to->write_ms = x->loaded_write_ms && count_replicas(b) ? x->loaded_write_ms : x->write_ms;
     to->written_bytes = x->written;
@@ -372,7 +382,91 @@ static void test_moves_to_a_broker_that_dies_are_taken_back(void **state)
     assert_int_equal(count_replicas(4), 0);
 }
 
+static void test_a_move_goes_on_with_the_new_replica_that_works(void **state)
+{
+    (void)state;
+    begin("--------", 1, 3);
+    struct log *l = w.logs;
+    run(CALM + 1);
+    set_down(1, true);
+    set_down(2, true);
+    assert_int_equal(run(DELAY), 1);
+    int32_t joined = l->to[1], dead = l->to[2];
+    l->joined = joined + 1;
+    set_down(dead, true);
+    run(2 * DELAY);
+    assert_int_equal(count_copies(l), 3);
+    assert_true(has(l->replicas, l->n, joined));
+}
+
+static void test_a_broker_that_refuses_replicas_is_passed_over(void **state)
+{
+    (void)state;
+    for (int32_t b = 2; b < 4; b++) {
+        begin("----", 1, 2);
+        run(CALM + 1);
+        w.nodes[b].refuses = true;
+        set_down(1, true);
+        assert_in_range(run(2 * DELAY), 1, 3);
+        assert_int_equal(count_copies(w.logs), 2);
+    }
+}
+
+static void test_the_one_broker_with_room_is_found(void **state)
+{
+    (void)state;
+    for (int32_t roomy = 2; roomy < BROKERS; roomy++) {
+        begin("------------", 1, 2);
+        for (int32_t b = 2; b < BROKERS; b++) {
+            w.nodes[b].disk_bytes = b == roomy ? 10 * GB : GB;
+        }
+        add_log(0, 2, (int32_t[]){0, 1})->bytes = 100 * GB; // it fits nowhere
+        run(CALM + 1);
+        set_down(1, true);
+        run(2 * DELAY);
+        assert_int_equal(count_replicas(roomy), 1);
+        expect(w.plan.obstacle, "room");
+    }
+}
+
 // ---- waiting
+
+static void test_long_moves_hold_back_no_lost_replica_and_no_full_disk(void **state)
+{
+    (void)state;
+    begin_calm("-----", 100, 2);
+    for (int32_t i = 0; i < 100; i++) {
+        w.logs[i].bytes = 100 * GB;
+    }
+    add_broker(NULL);
+    assert_true(run(CALM + 1) > 0);
+    for (int32_t i = 0; i < 100; i++) {
+        w.logs[i].is_stuck = w.logs[i].to_n;
+    }
+    run(3 * DELAY);
+    assert_null(w.plan.obstacle);
+    run(2 * DELAY);
+    expect(w.plan.obstacle, "balance --status");
+
+    w.nodes[0].disk_bytes = 4100 * GB;
+    assert_true(run(DELAY) > 0);
+    set_down(1, true);
+    run(2 * DELAY);
+    for (const struct log *l = w.logs; l < w.logs + 100; l++) {
+        assert_true(l->is_stuck || count_copies(l) == 2);
+    }
+}
+
+static void test_a_user_who_waits_for_a_lost_broker_holds_nothing_back(void **state)
+{
+    (void)state;
+    begin_calm("-----", 20, 3);
+    reassign_by_hand(&w.logs[0], 0, 4);
+    set_down(4, true);
+    run(2 * DELAY);
+    assert_int_equal(count_replicas(4), 0);
+    expect(w.plan.obstacle, "--cancel");
+}
 
 static void test_a_rolling_restart_holds_all_moves_back(void **state)
 {
@@ -427,6 +521,26 @@ static void test_a_drained_broker_gets_nothing(void **state)
     set_down(3, false);
     assert_int_equal(run(3 * DELAY), 1);
     assert_int_equal(count_replicas(3), 0);
+}
+
+// `drain` cancels the moves to the broker.
+static void test_a_broker_that_is_drained_while_it_is_filled_stays_empty(void **state)
+{
+    (void)state;
+    for (int has_begun = 0; has_begun < 2; has_begun++) {
+        begin_calm("---", 9, 2);
+        add_broker(NULL);
+        w.are_copies_stuck = true;
+        while (!run(1)) {
+        }
+        run(has_begun); // otherwise the request is lost
+        for (int32_t i = 0; i < 9; i++) {
+            w.logs[i].to_n = 0;
+        }
+        w.are_copies_stuck = false;
+        run(2 * DELAY);
+        assert_int_equal(count_replicas(3) == 0, has_begun);
+    }
 }
 
 static void test_a_lost_zone_is_waited_for(void **state)
@@ -500,6 +614,28 @@ static void test_a_slow_broker_does_not_keep_a_new_one_empty(void **state)
     assert_int_equal(count_leaders(2), 0);
 }
 
+static void test_a_new_broker_is_filled_after_a_rolling_restart(void **state)
+{
+    (void)state;
+    begin_calm("---", 40, 3);
+    add_broker(NULL);
+    for (int32_t i = 0; i < 6; i++) {
+        run(2);
+        set_down(i / 2, i % 2 == 0);
+    }
+    run(DELAY);
+    assert_int_equal(count_replicas(3), 30);
+}
+
+static void test_a_broker_without_a_rack_costs_no_spread(void **state)
+{
+    (void)state;
+    begin_calm("abc", 30, 3);
+    add_broker(NULL);
+    assert_int_equal(run(DELAY), 0);
+    expect(w.plan.obstacle, "broker 3 has no broker.rack");
+}
+
 static void test_an_uneven_cluster_is_left_alone(void **state)
 {
     (void)state;
@@ -535,6 +671,17 @@ static void test_a_full_disk_is_relieved_as_far_as_others_have_room(void **state
     }
     assert_int_equal(run(DELAY), 0);
     expect(w.plan.obstacle, "room");
+}
+
+static void test_disks_without_a_remedy_hide_no_other(void **state)
+{
+    (void)state;
+    begin("--------", 0, 0);
+    for (int32_t b = 0; b < 6; b++) {
+        add_log(0, 1, &b)->bytes = b < 5 ? 9000 * GB : 9 * GB;
+    }
+    w.nodes[5].disk_bytes = 10 * GB;
+    assert_int_equal(run(DELAY), 1);
 }
 
 // ---- slow brokers
@@ -710,17 +857,26 @@ int main(void)
         cmocka_unit_test(test_a_broker_that_keeps_failing_counts_as_gone),
         cmocka_unit_test(test_a_small_cluster_says_what_it_lacks),
         cmocka_unit_test(test_moves_to_a_broker_that_dies_are_taken_back),
+        cmocka_unit_test(test_a_move_goes_on_with_the_new_replica_that_works),
+        cmocka_unit_test(test_a_broker_that_refuses_replicas_is_passed_over),
+        cmocka_unit_test(test_the_one_broker_with_room_is_found),
+        cmocka_unit_test(test_long_moves_hold_back_no_lost_replica_and_no_full_disk),
+        cmocka_unit_test(test_a_user_who_waits_for_a_lost_broker_holds_nothing_back),
         cmocka_unit_test(test_a_rolling_restart_holds_all_moves_back),
         cmocka_unit_test(test_a_user_goes_first),
         cmocka_unit_test(test_a_move_that_a_user_cancels_is_not_repeated_at_once),
         cmocka_unit_test(test_a_drained_broker_gets_nothing),
+        cmocka_unit_test(test_a_broker_that_is_drained_while_it_is_filled_stays_empty),
         cmocka_unit_test(test_a_lost_zone_is_waited_for),
         cmocka_unit_test(test_brokers_that_differ_block_all_moves),
         cmocka_unit_test(test_a_new_broker_takes_only_from_older_topics),
         cmocka_unit_test(test_a_slow_broker_does_not_keep_a_new_one_empty),
+        cmocka_unit_test(test_a_new_broker_is_filled_after_a_rolling_restart),
+        cmocka_unit_test(test_a_broker_without_a_rack_costs_no_spread),
         cmocka_unit_test(test_an_uneven_cluster_is_left_alone),
         cmocka_unit_test(test_replicas_are_spread_over_the_racks),
         cmocka_unit_test(test_a_full_disk_is_relieved_as_far_as_others_have_room),
+        cmocka_unit_test(test_disks_without_a_remedy_hide_no_other),
         cmocka_unit_test(test_a_slow_broker_loses_its_leaders_and_later_its_replicas),
         cmocka_unit_test(test_busy_brokers_and_hiccups_are_not_slow),
         cmocka_unit_test(test_a_disk_that_is_slow_only_under_load_stays_out_in_the_end),
