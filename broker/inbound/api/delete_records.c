@@ -80,11 +80,26 @@ static void put_result(struct krequest *r, struct kwork *w, void *item)
     to->low_watermark = w->error ? -1 : w->state.start;
 }
 
+// Kafka Streams trims these twice a minute. The topics of a join by a foreign key have other names.
+static bool is_repartition(struct slice topic)
+{
+    if (slice_ends_with(topic, "-topic")) {
+        for (struct slice rest = topic; rest.n; rest = slice_skip(rest, 1)) {
+            if (slice_has_prefix(rest, SLICE_LIT("-KTABLE-FK-JOIN-SUBSCRIPTION-"))) {
+                return true;
+            }
+        }
+    }
+    return slice_ends_with(topic, "-repartition") ||
+           slice_ends_with(topic, "-subscription-registration-topic") ||
+           slice_ends_with(topic, "-subscription-response-topic");
+}
+
 static void begin_audit(struct krequest *r, struct slice topic)
 {
     kaudit_change(r, KEVENT_topic_trimmed, "topic", topic, "trims partitions of topic %s",
                   kaudit_text(r, topic));
-    if (slice_ends_with(topic, "-repartition")) { // Kafka Streams trims these twice a minute.
+    if (is_repartition(topic)) {
         kaudit_mark_routine(r);
     }
 }

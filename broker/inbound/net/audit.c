@@ -126,7 +126,7 @@ const char *kaudit_topic_id(struct krequest *r, const uint8_t id[16])
 
 bool kaudit_has_room(struct krequest *r)
 {
-    return audit_of(r)->bytes < ROOM_BYTES;
+    return audit_of(r)->bytes < kbudget_share(r->net->loop->budget.memory_limit, ROOM_BYTES);
 }
 
 // At a controller's listener these are not the metadata of the net.
@@ -404,13 +404,18 @@ static void write_portion(struct knet *net)
     }
 }
 
+static bool is_full(const struct knet *net)
+{
+    return net->loggers.audits.bytes > kbudget_share(net->loop->budget.memory_limit, QUEUE_BYTES);
+}
+
 static void on_timer(void *owner)
 {
     struct knet *net = owner;
     struct kaudits *all = &net->loggers.audits;
     do {
         write_portion(net);
-    } while (all->first && (all->bytes > QUEUE_BYTES || kloop_is_stopping(net->loop)));
+    } while (all->first && (is_full(net) || kloop_is_stopping(net->loop)));
     if (all->first) {
         ktimer_init(&all->timer, on_timer, net);
         kloop_after(net->loop, &all->timer, PAUSE_MS);
@@ -466,7 +471,7 @@ void kaudit_end(struct krequest *r, const void *response)
     *(waits ? &all->last->next : &all->first) = a;
     all->last = a;
     all->bytes += a->bytes;
-    if (!waits || all->bytes > QUEUE_BYTES) {
+    if (!waits || is_full(r->net)) {
         on_timer(r->net);
     }
 }

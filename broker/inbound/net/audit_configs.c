@@ -41,6 +41,7 @@ struct resource {
     struct slice name;
     struct kconfig stored;
     struct buf was, is; // of the event that is being noted
+    bool differs;
 };
 
 static struct kconfig levels_of(struct krequest *r)
@@ -75,7 +76,7 @@ static struct kconfig stored_of(struct krequest *r, int8_t type, struct slice na
 
 static struct resource resource_of(struct krequest *r, int8_t type, struct slice name)
 {
-    return (struct resource){r, type, name, stored_of(r, type, name), {0}, {0}};
+    return (struct resource){r, type, name, stored_of(r, type, name), {0}, {0}, false};
 }
 
 static void note_event(struct resource *x)
@@ -94,7 +95,11 @@ static void note_event(struct resource *x)
         kaudit_item(r, x->name, x->type,
                     x->was.n ? KAUDIT_FMT(r, "%.*s", SLICE_ARG(buf_slice(&x->was))) : NULL,
                     KAUDIT_FMT(r, "%.*s", SLICE_ARG(buf_slice(&x->is))));
+        if (!x->differs) { // MirrorMaker sets all keys of all topics again and again.
+            kaudit_mark_routine(r);
+        }
     }
+    x->differs = false;
     buf_fini(&x->was);
     buf_fini(&x->is);
 }
@@ -102,8 +107,11 @@ static void note_event(struct resource *x)
 static void note_key(struct resource *x, struct slice key, struct slice value, const char *how)
 {
     struct krequest *r = x->request;
+    struct kcluster_setting old = {key,
+                                   kaudit_has_room(r) ? kconfig_own(x->stored, key) : SLICE_NULL};
+    x->differs |= !kaudit_has_room(r) || *how != '=' || !is_public(x->type, key) ||
+                  !old.value.p != !value.p || !slice_eq(old.value, value);
     if (kaudit_has_room(r)) {
-        struct kcluster_setting old = {key, kconfig_own(x->stored, key)};
         buf_fmt(&x->was, "%s%s", x->was.n ? ", " : "", kaudit_setting(r, x->type, old, "="));
     }
     buf_fmt(&x->is, "%s%s", x->is.n ? ", " : "",
@@ -142,6 +150,7 @@ void kaudit_alter_configs(struct krequest *r, const struct alter_configs_request
         }
         if (k < x.stored.own_n) {
             buf_fmt(&x.is, "%sall other keys unset", x.is.n ? ", " : "");
+            x.differs = true;
         }
         note_event(&x);
     }

@@ -5,6 +5,13 @@
 #include "broker/metadata/acl.h"
 #include "broker/metadata/metadata.h"
 
+enum { COMPARED_MAX = 500 }; // of the ACLs that a resource has, with each new one
+
+static const struct kentity *entity_at(const struct krequest *r, struct slice path)
+{
+    return kentities_get(&kaudit_metadata(r)->entities, path);
+}
+
 // ---- ACLs
 
 static const char *text_or_any(struct krequest *r, struct slice text)
@@ -32,15 +39,39 @@ static const char *begin_acl(struct krequest *r, enum kevent_kind kind, const ch
                       text_or_any(r, a.principal), text_or_any(r, a.host));
 }
 
+static bool exists(struct krequest *r, struct kacl_target t, struct kacl a)
+{
+    if (t.type <= KACL_ANY || !kacl_resource_name(t.type) ||
+        (t.pattern != KACL_LITERAL && t.pattern != KACL_PREFIXED)) {
+        return false;
+    }
+    struct buf path = {0};
+    kacl_put_path(&path, &t);
+    const struct kentity *e = entity_at(r, buf_slice(&path));
+    buf_fini(&path);
+    for (int32_t i = 0; e && i < e->acls_n && i < COMPARED_MAX; i++) {
+        const struct kacl *x = &e->acls[i];
+        if (x->operation == a.operation && x->permission == a.permission &&
+            slice_eq(x->principal, a.principal) && slice_eq(x->host, a.host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// MirrorMaker creates all ACLs again and again.
 void kaudit_create_acls(struct krequest *r, const struct create_acls_request *q)
 {
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *c = &q->creations[i];
-        const char *acl = begin_acl(
-            r, KEVENT_acl_created, "creates an ACL on",
-            (struct kacl_target){c->resource_type, c->resource_pattern_type, c->resource_name},
-            (struct kacl){c->principal, c->host, c->operation, c->permission_type});
-        kaudit_item(r, SLICE_NULL, i, NULL, acl);
+        struct kacl_target t = {c->resource_type, c->resource_pattern_type, c->resource_name};
+        struct kacl a = {c->principal, c->host, c->operation, c->permission_type};
+        bool is_known = exists(r, t, a);
+        const char *acl = begin_acl(r, KEVENT_acl_created, "creates an ACL on", t, a);
+        kaudit_item(r, SLICE_NULL, i, is_known ? acl : NULL, acl);
+        if (is_known) {
+            kaudit_mark_routine(r);
+        }
     }
 }
 
@@ -79,11 +110,6 @@ void kaudit_after_delete_acls(struct krequest *r, const struct delete_acls_reque
 }
 
 // ---- users
-
-static const struct kentity *entity_at(const struct krequest *r, struct slice path)
-{
-    return kentities_get(&kaudit_metadata(r)->entities, path);
-}
 
 static const char *mechanism_of(int8_t number)
 {
@@ -131,6 +157,13 @@ static struct slice path_of(struct krequest *r, struct whose w)
                 : kentity_path(w.user, w.client, &r->mem);
 }
 
+static const char *part_text(struct krequest *r, const char *type, const struct slice *name)
+{
+    return !name     ? ""
+           : name->p ? KAUDIT_FMT(r, "%s %s", type, kaudit_text(r, *name))
+                     : KAUDIT_FMT(r, "the default %s", type);
+}
+
 void kaudit_alter_client_quotas(struct krequest *r, const struct alter_client_quotas_request *q)
 {
     for (int32_t i = 0; i < q->entries_n; i++) {
@@ -141,8 +174,9 @@ void kaudit_alter_client_quotas(struct krequest *r, const struct alter_client_qu
         }
         struct slice path = path_of(r, w);
         const struct kentity *stored = entity_at(r, path);
-        kaudit_change(r, KEVENT_quota_changed, "quota", path, "changes the quota of %s",
-                      kaudit_text(r, path));
+        kaudit_change(r, KEVENT_quota_changed, "quota", path, "changes the quota of %s%s%s%s",
+                      part_text(r, "address", w.ip), part_text(r, "user", w.user),
+                      w.user && w.client ? " with " : "", part_text(r, "client", w.client));
         for (int32_t k = 0; k < e->ops_n; k++) {
             const char *key = kaudit_text(r, e->ops[k].key);
             // The entity of a user also has her credentials.
