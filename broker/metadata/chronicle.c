@@ -143,13 +143,27 @@ static void clear(struct kchronicle_sum *t)
     *t = (struct kchronicle_sum){0};
 }
 
+// The sums come in the order of their last changes, so that the last word is the present state.
+// -1: all are empty.
+static int next_sum(const struct kchronicle *c)
+{
+    int next = -1;
+    for (int i = 0; i < KCHRONICLE_SUMS; i++) {
+        if (c->sums[i].partitions &&
+            (next < 0 || c->sums[i].last_change < c->sums[next].last_change)) {
+            next = i;
+        }
+    }
+    return next;
+}
+
 static void on_timer(void *owner)
 {
     struct kmetadata *meta = owner;
     struct kchronicle *c = &meta->chronicle;
     struct mono now = meta->env->now;
-    for (int i = 0; i < KCHRONICLE_SUMS; i++) {
-        if (c->sums[i].partitions && is_reporter(meta, meta->brokers)) {
+    for (int i; (i = next_sum(c)) >= 0;) {
+        if (is_reporter(meta, meta->brokers)) {
             report_sum(c->loop, i, &c->sums[i]);
         }
         clear(&c->sums[i]);
@@ -184,6 +198,7 @@ static void add_partition(struct kmetadata *meta, struct kchronicle_sum *t, stru
                           int32_t index)
 {
     struct kchronicle *c = &meta->chronicle;
+    t->last_change = ++c->changes;
     if (!t->partitions++) {
         buf_put_slice(&t->topic, topic);
     } else if (!slice_eq(buf_slice(&t->topic), topic)) {

@@ -24,11 +24,13 @@ struct kchronicle_sum {
     struct buf topic; // of all these partitions; empty: there are several
     struct buf examples;
     int64_t examples_n;
+    uint64_t last_change; // its number
 };
 
 struct kchronicle {
     struct kloop *loop;
     struct kchronicle_sum sums[KCHRONICLE_SUMS];
+    uint64_t changes;
     struct ktimer timer;
     bool is_due;          // the timer is set
     struct mono spent_to; // each report moves it on, and the next one waits the longer for it

@@ -312,6 +312,24 @@ static void test_one_broker_sums_up_what_happens(void **state)
     krig_free(&r);
 }
 
+static void test_the_last_sum_tells_the_present_state(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new("");
+    tell_brokers(r, -1, true);
+    tell_isr(r, 1, 8, 1);
+    tell_isr(r, 1, -1, 2);
+    tell_isr(r, 1, 8, 1);
+    krig_pass_ms(r, 100);
+    const char *log = arena_fmt(&r->mem, "%.*s", SLICE_ARG(buf_slice(&r->f->log)));
+    static const char *const order[] = {"[leaders_lost", "[isr_expanded", "[leaders_changed",
+                                        "[isr_shrunk"};
+    for (size_t i = 0; i < sizeof(order) / sizeof(*order); i++) {
+        assert_non_null(log = strstr(log, order[i]));
+    }
+    krig_free(&r);
+}
+
 static void test_a_flapping_isr_gets_few_events(void **state)
 {
     (void)state;
@@ -336,6 +354,7 @@ int main(void)
         cmocka_unit_test(test_access_to_listed_topics_is_logged_once_a_minute),
         cmocka_unit_test(test_the_logger_of_the_authorizer),
         cmocka_unit_test(test_one_broker_sums_up_what_happens),
+        cmocka_unit_test(test_the_last_sum_tells_the_present_state),
         cmocka_unit_test(test_a_flapping_isr_gets_few_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
