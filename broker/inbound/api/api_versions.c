@@ -96,6 +96,10 @@ static bool is_listed(const struct krequest *r, int16_t key)
     if (key == KAPI_read_replica || key == KAPI_copy_events || key == KAPI_describe_load) {
         return slice_eq(r->head.client, r->handlers->auth->own.client_id);
     }
+    // So the shell does not send these to a broker that would log an error.
+    if (key == KAPI_list_events || key == KAPI_describe_traffic) {
+        return slice_eq_str(r->head.client, "reeve");
+    }
     return key == KAPI_envelope ? r->conn->listener == r->net->set->inter : key <= KAPI_hello;
 }
 

@@ -25,8 +25,10 @@ static bool choose_version(struct kexchange *x, const struct kpeer *p, const cha
 {
     struct kcall *c = x->call;
     static const struct kcluster_api unlisted; // Reeve's own, in version 0
-    bool is_own = c->key >= KAPI_list_folders;
-    const struct kcluster_api *has = is_own ? &unlisted : kpeer_api(p, c->key);
+    bool is_listed = c->key < KAPI_list_folders ||
+                     ((c->key == KAPI_list_events || c->key == KAPI_describe_traffic) &&
+                      slice_eq_str(p->as->client_id, "reeve"));
+    const struct kcluster_api *has = !is_listed ? &unlisted : kpeer_api(p, c->key);
     int16_t last = kapi_find(c->key)->last;
     last = c->version_max < last ? c->version_max : last;
     c->version = kpeer_version(p, c->key, last);

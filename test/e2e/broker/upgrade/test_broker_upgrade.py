@@ -11,6 +11,7 @@ from churn import Churn
 from cluster import Cluster, kraft_defaults, zookeeper_defaults
 from kafka_java import RELEASE_4
 from kcat_steps import wait_in_sync
+from kshell import Shell
 from recorded import ABANDONS, COMMITS, GROUP
 from releases import REEVE
 from stream import Stream
@@ -183,3 +184,13 @@ def test_a_rolling_upgrade_from_0_3_and_back(tmp_path):
                     traffic.goes_on(f"the start of {program} on {node.id}")
                     churn.goes_on()
             traffic.finish()
+
+
+@pytest.mark.long
+def test_events_and_top_do_not_ask_0_3(tmp_path):
+    with Cluster(tmp_path, ["broker,controller", "broker"]) as c:
+        c.nodes[1].program = releases.V0_3
+        shell = Shell(c.start().wait_brokers_known().addresses)
+        assert shell.json("events")["silent_brokers"] == [2]
+        assert b"left out: 2" in shell.run("top").stderr
+        assert "not offered" not in c.nodes[1].log(0)
