@@ -24,14 +24,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena mem = {0};
     struct list_events_request q = {.max_events = INT32_MAX, .until_ms = -1};
     struct list_events_response every = {0}, found = {0};
-    kentries_list(&all, &q, &mem, &every);
+    kentries_list(&all, &q, (struct wall){0}, &mem, &every);
     must((uint64_t)every.events_n == all.arrivals);
     for (int32_t i = 1; i < every.events_n; i++) {
         must(ktimeline_compare(&every.events[i - 1], &every.events[i]) >= 0);
     }
     if (every.events_n) {
         q.search = every.events->text;
-        kentries_list(&all, &q, &mem, &found);
+        kentries_list(&all, &q, (struct wall){0}, &mem, &found);
         must(found.events_n > 0);
     }
     arena_fini(&mem);

@@ -474,6 +474,7 @@ void kbroker_turn(struct kbroker *b)
 {
     if (b->handlers.quorum) {
         kevent_box_deliver(&b->handlers.quorum->events, &b->loop);
+        kentries_take(&b->timeline.entries, &b->handlers.quorum->fetched, b->env->wall);
     }
     ksuccession_run(b);
     do { // a follower's fetch can commit what a coordinator or another connection waits for

@@ -68,6 +68,9 @@ static bool on_response(struct kpeer *p, int16_t key, const void *msg)
         kchannels_on_dialed(c->q, p, a->status.node_id);
         conn = kpeer_release(p);
     }
+    if (!why) {
+        kquorum_events_take(c->q, a);
+    }
     if (!why && c->answered && c->done) {
         c->answered(c, &a->status);
     } else {
@@ -108,6 +111,7 @@ static void ask(struct kqcall *c)
                                   .to_id = c->to_id,
                                   .status = khello_status(c->q, &mem),
                                   .question = c->question};
+    kquorum_events_ask(c->q, &hello);
     c->has_asked = true;
     kpeer_request(&c->peer, KAPI_hello, 0, &hello);
     arena_fini(&mem);

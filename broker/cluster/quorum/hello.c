@@ -120,6 +120,7 @@ void khello_serve(struct khandlers *h, struct krequest *r)
     out->error_code = is_offered ? KERR_NONE : KERR_BROKER_NOT_AVAILABLE;
     out->status = khello_status(q, &r->mem);
     out->status.kraft_disowns = ktaking_disowns(q, &hello->status);
+    kquorum_events_give(q, r, out);
     if (channel && is_offered) {
         mem_grow((void **)&q->openings, &q->openings_cap, q->openings_n + 1, sizeof(*q->openings));
         q->openings[q->openings_n++] =

@@ -24,6 +24,7 @@
 //   admin.c       serves settings, ACLs and the like with the handlers of a broker
 //   relay.c       the session of this node's broker
 //   findings.c    the findings of a node without a broker
+//   events.c      brings the events of a node without a broker to the timeline
 //   metrics.c     the counts of the metadata log, and metrics.listener of a node without a broker
 #pragma once
 
@@ -40,6 +41,7 @@
 #include "broker/inbound/net/net.h"
 #include "broker/outbound/peer/conn.h"
 #include "broker/outbound/peer/pool.h"
+#include "broker/replication/timeline/entries.h"
 #include "node/node.h"
 #include "wire/zkerr.h"
 
@@ -399,6 +401,22 @@ struct kquorum_metrics {
 void kquorum_metrics_open(struct kquorum *q);
 void kquorum_metrics_publish(struct kquorum *q); // on a controller, at the end of a turn
 
+// ---- events.c
+
+enum { KQUORUM_MARKS = 32 };
+
+struct kquorum_events {
+    struct kentries own;                      // of a node without a broker
+    struct timeline_mark seen[KQUORUM_MARKS]; // of a broker, the latest first
+    int32_t seen_n;
+};
+
+void kquorum_events_init(struct kquorum *q);
+void kquorum_events_fini(struct kquorum *q);
+void kquorum_events_ask(struct kquorum *q, struct hello_request *hello);
+void kquorum_events_give(struct kquorum *q, struct krequest *r, struct hello_response *out);
+void kquorum_events_take(struct kquorum *q, const struct hello_response *a);
+
 // ---- quorum.c
 
 struct kquorum {
@@ -452,6 +470,7 @@ struct kquorum {
     struct kquorum_admin admin;
     struct kquorum_findings findings;
     struct kquorum_metrics metrics;
+    struct kquorum_events events;
 };
 
 void kquorum_set_owner(struct kquorum *q, uint32_t conn, enum kconn_owner owner);

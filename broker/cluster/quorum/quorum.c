@@ -51,9 +51,7 @@ static void make_parts(struct kquorum *q, const char *host_name)
     q->env->ops->sysinfo(q->env, &info);
     q->loop =
         (struct kloop){.env = q->env, .files.max = info.max_fds > 0 ? info.max_fds : INT32_MAX};
-    if (q->set->is_broker) {
-        q->loop.events = (struct kevent_sink){kevent_box_put, &q->port.events};
-    }
+    kquorum_events_init(q);
     ktimer_init(&q->log_timer, on_log_timer, q);
     kloop_after(&q->loop, &q->log_timer, LOG_TICK_MS);
     kmetadata_init(
@@ -152,7 +150,7 @@ void kquorum_free(struct kquorum **qp)
     kchannels_fini(q);
     kmember_fini(&q->member);
     knet_fini(&q->net);
-    kevent_box_fini(&q->port.events);
+    kquorum_events_fini(q);
     kauth_fini(&q->auth);
     kmetadata_fini(&q->meta);
     ktimers_fini(&q->loop.timers);

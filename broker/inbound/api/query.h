@@ -17,6 +17,7 @@
 #include "env.h"
 
 struct khandlers;
+struct kentry_list;
 struct krequest;
 
 // What a controller tells of its copy of the metadata, for the metrics that Kafka has of Raft.
@@ -43,7 +44,8 @@ struct kquorum_port {
     _Atomic bool is_unreachable; // no other voter has been able to dial this one
     _Atomic bool is_excluded;    // the other controllers have another history
     struct kquorum_log log;
-    struct kevent_box events; // of the controller listener, for the broker's timeline
+    struct kevent_box events;            // of the controller listener, for the broker's timeline
+    struct kentry_list *_Atomic fetched; // the same of nodes without a broker
     // For metrics, too: the node's own struct kauth_counts on that loop.
     _Atomic uint64_t failed_logins, failed_fetches;
     _Atomic int64_t keys_fetched_ns;

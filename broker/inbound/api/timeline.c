@@ -12,7 +12,7 @@ void kserve_list_events(struct khandlers *h, struct krequest *r)
     if (q->kinds_n > KLIMIT_TIMELINE_KINDS) {
         out->error_code = KERR_INVALID_REQUEST;
     } else {
-        kentries_list(&h->timeline->entries, q, &r->mem, out);
+        kentries_list(&h->timeline->entries, q, h->env->wall, &r->mem, out);
     }
     krequest_respond(r, out);
 }
@@ -26,6 +26,9 @@ void kserve_copy_events(struct khandlers *h, struct krequest *r)
         bytes += q->events[i].n;
     }
     out->error_code = bytes > KNEIGHBOURS_BATCH_BYTES + KENTRY_BYTES_MAX ? KERR_INVALID_REQUEST : 0;
+    if (!slice_eq_str(q->cluster_id, h->meta->self.cluster_id)) { // it has dialed an old address
+        out->error_code = KERR_INCONSISTENT_CLUSTER_ID;
+    }
     for (int32_t i = 0; i < q->events_n && !out->error_code; i++) {
         struct kentry *e = kentry_decode(q->events[i]);
         if (e) {

@@ -4,10 +4,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/outbound/client/client.h"
+
+// The newest comes first.
 static int compare(const void *x, const void *y)
 {
     const struct timeline_event *const *a = x, *const *b = y;
-    return ktimeline_compare(*a, *b);
+    return ktimeline_compare(*b, *a);
 }
 
 static void merge(struct ktask *t)
@@ -37,8 +40,11 @@ static void merge(struct ktask *t)
         }
     }
     op->has_more |= n > (size_t)op->filter.max_events;
-    op->events_n = n > (size_t)op->filter.max_events ? op->filter.max_events : (int32_t)n;
-    op->events = v + (n - (size_t)op->events_n);
+    n = ktimeline_cut(v, n, (size_t)op->filter.max_events, kclient_loop(t->client)->env->wall);
+    op->events = KMANAGE_ARRAY(t, const struct timeline_event *, n + 1);
+    while (n) {
+        op->events[op->events_n++] = v[--n];
+    }
 }
 
 void kmanage_events_begin(struct kmanage_events *op)

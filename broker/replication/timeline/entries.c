@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/timeline/entries.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/rng.h"
 #include "broker/limits.h"
+#include "env.h"
 
 enum {
     NAME_BYTES_MAX = 512,
     VALUE_BYTES_MAX = 2048,
     // A full shelf is thinned out to this size, so that its sorting is rare.
-    THINNED_BYTES = KLIMIT_TIMELINE_BYTES / 8 * 7,
-    // An event that is so far in the future comes from a wrong clock. It would never be the oldest.
-    FUTURE_MS = 60 * 60 * 1000
+    THINNED_BYTES = KLIMIT_TIMELINE_BYTES / 8 * 7
 };
 
 static struct kmsg_form form(void)
@@ -35,7 +36,7 @@ static struct slice cut(struct slice s, size_t max)
     return slice_head(s, max);
 }
 
-struct kentry *kentry_of_event(const struct kevent *e, struct timeline_event id)
+static struct kentry *entry_of(const struct kevent *e, struct timeline_event id)
 {
     id.category = slice_str(kevent_category_name(kevent_category_of(e->kind)));
     id.kind = slice_str(kevent_kind_name(e->kind));
@@ -113,7 +114,7 @@ static void rank(const struct kshelf *s, struct wall now, struct claim *v)
     for (size_t i = 0; i < s->n; i++) {
         const struct timeline_event *e = &s->v[i]->event;
         v[i] = (struct claim){.group = hash_bytes(hash_bytes(0, e->kind), e->principal),
-                              .rank = e->time_ms - FUTURE_MS > now.ms,
+                              .rank = ktimeline_is_future(e, now),
                               .at = i};
     }
     rank_in_groups(s, v);
@@ -212,6 +213,38 @@ void kentries_put(struct kentries *all, struct kentry *e, struct wall now)
     }
 }
 
+void kentries_put_own(struct kentries *all, const struct kevent *e, int32_t node,
+                      const struct env *env)
+{
+    if (!all->sequence) {
+        struct rng rng = {.state = env->salt + (uint64_t)env->wall.ms};
+        all->process = (int64_t)(rng_next(&rng) >> 1);
+    }
+    struct timeline_event id = {.time_ms = env->wall.ms > 0 ? env->wall.ms : 0,
+                                .broker_id = node,
+                                .process = all->process,
+                                .sequence = ++all->sequence};
+    kentries_put(all, entry_of(e, id), env->wall);
+}
+
+void kentries_put_all(struct kentries *all, struct kentry_list *from, struct wall now)
+{
+    for (struct kentry *e = TAILQ_FIRST(from), *next; e; e = next) {
+        next = TAILQ_NEXT(e, link);
+        kentries_put(all, e, now);
+    }
+    TAILQ_INIT(from);
+}
+
+void kentries_take(struct kentries *all, struct kentry_list *_Atomic *from, struct wall now)
+{
+    struct kentry_list *list = *from ? atomic_exchange(from, NULL) : NULL;
+    if (list) {
+        kentries_put_all(all, list, now);
+        mem_free(list);
+    }
+}
+
 struct kentry *kentries_after(const struct kentries *all, uint64_t arrival)
 {
     struct kentry *first = NULL;
@@ -239,6 +272,37 @@ static bool has_part(struct slice text, struct slice part)
     return false;
 }
 
+static bool is_of_name(uint8_t c)
+{
+    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '.' ||
+           c == '_' || c == '-';
+}
+
+// Whether the text has a word such as orders-12.
+static bool names_partition(struct slice text, struct slice topic)
+{
+    for (size_t at = 0, end; at < text.n; at = end + 1) {
+        size_t digits = 0;
+        for (end = at; end < text.n && is_of_name(text.p[end]); end++) {
+            digits = text.p[end] >= '0' && text.p[end] <= '9' ? digits + 1 : 0;
+        }
+        if (digits && end - at == topic.n + 1 + digits && text.p[at + topic.n] == '-' &&
+            slice_has_prefix(slice_skip(text, at), topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// An event about several topics names some partitions. In a change, such a word may be any name.
+static bool has_object(const struct list_events_request *q, const struct timeline_event *e)
+{
+    return (is_named(q->object_type, e->object_type) && is_named(q->object, e->object)) ||
+           (q->object.n && slice_eq_str(q->object_type, "topic") &&
+            !slice_eq_str(e->category, kevent_category_name(KEVENT_CHANGE)) &&
+            names_partition(e->text, q->object));
+}
+
 static bool has_kind(const struct list_events_request *q, const struct timeline_event *e)
 {
     for (int32_t i = 0; i < q->kinds_n; i++) {
@@ -261,8 +325,7 @@ static bool is_seen(const struct list_events_request *q, const struct timeline_e
 static bool matches(const struct list_events_request *q, const struct timeline_event *e)
 {
     return (q->until_ms < 0 || e->time_ms <= q->until_ms) && !is_seen(q, e) && has_kind(q, e) &&
-           is_named(q->principal, e->principal) && is_named(q->object_type, e->object_type) &&
-           is_named(q->object, e->object) &&
+           is_named(q->principal, e->principal) && has_object(q, e) &&
            (!q->search.n || has_part(e->text, q->search) || has_part(e->object, q->search) ||
             has_part(e->old_value, q->search) || has_part(e->new_value, q->search));
 }
@@ -283,23 +346,26 @@ static const struct timeline_event *take_newest(const struct kentries *all, size
     return newest;
 }
 
-void kentries_list(const struct kentries *all, const struct list_events_request *q,
+void kentries_list(const struct kentries *all, const struct list_events_request *q, struct wall now,
                    struct arena *mem, struct list_events_response *out)
 {
     size_t left[KEVENT_CATEGORIES], total = 0, max = q->max_events > 0 ? (size_t)q->max_events : 0;
     for (size_t i = 0; i < KEVENT_CATEGORIES; i++) {
         total += left[i] = all->shelves[i].n;
     }
-    out->events = arena_alloc(mem, ((max < total ? max : total) + 1) * sizeof(*out->events));
-    for (const struct timeline_event *e;
-         (e = take_newest(all, left)) && e->time_ms >= q->since_ms;) {
-        if (!matches(q, e)) {
-            continue;
+    const struct timeline_event **v = mem_alloc((total + 1) * sizeof(*v)), *e;
+    size_t n = 0, present = 0;
+    while (present <= max && (e = take_newest(all, left)) && e->time_ms >= q->since_ms) {
+        if (matches(q, e)) {
+            v[n++] = e;
+            present += !ktimeline_is_future(e, now);
         }
-        if ((size_t)out->events_n == max) {
-            out->has_more = true;
-            return;
-        }
-        out->events[out->events_n++] = *e;
     }
+    out->has_more = n > max;
+    n = ktimeline_cut(v, n, max, now);
+    out->events = arena_alloc(mem, (n + 1) * sizeof(*out->events));
+    for (size_t i = 0; i < n; i++) {
+        out->events[out->events_n++] = *v[i];
+    }
+    mem_free((void *)v);
 }

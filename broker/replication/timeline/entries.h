@@ -13,6 +13,8 @@
 #include "broker/base/events.h"
 #include "broker/wire/timeline.h"
 
+struct env;
+
 enum { KENTRY_BYTES_MAX = 16 << 10 }; // encoded
 
 struct kentry {
@@ -27,6 +29,7 @@ TAILQ_HEAD(kentry_list, kentry);
 struct kentries {
     struct kentry_list arrived; // in the order of `arrival`
     uint64_t arrivals;
+    int64_t process, sequence; // of the last own event
     // The shelf of KEVENT_ACCESS has the categories of later releases.
     struct kshelf {
         struct kentry **v; // the oldest first
@@ -34,16 +37,20 @@ struct kentries {
     } shelves[KEVENT_CATEGORIES];
 };
 
-// Long fields of the event are cut. `id` has the time and the identity.
-struct kentry *kentry_of_event(const struct kevent *e, struct timeline_event id);
 struct kentry *kentry_decode(struct slice bytes); // NULL: they are no event. From any thread.
 
 void kentries_init(struct kentries *all);
 void kentries_fini(struct kentries *all);
 // Takes the entry, and frees it if its event is known. Any entry may be dropped for it.
 void kentries_put(struct kentries *all, struct kentry *e, struct wall now);
+// Adds an event of this process. Its long fields are cut.
+void kentries_put_own(struct kentries *all, const struct kevent *e, int32_t node,
+                      const struct env *env);
+void kentries_put_all(struct kentries *all, struct kentry_list *from, struct wall now);
+// The same for a list on the heap that another thread may have left there. It frees the list.
+void kentries_take(struct kentries *all, struct kentry_list *_Atomic *from, struct wall now);
 // The first entry that has arrived later. NULL: there is none.
 struct kentry *kentries_after(const struct kentries *all, uint64_t arrival);
 // The events of the response point into the entries, until the next kentries_put().
-void kentries_list(const struct kentries *all, const struct list_events_request *q,
+void kentries_list(const struct kentries *all, const struct list_events_request *q, struct wall now,
                    struct arena *mem, struct list_events_response *out);

@@ -17,12 +17,12 @@ enum {
 
 // ---- in a job
 
-static void parse(struct slice rest, struct kentry_list *to)
+static void parse(struct slice rest, uint32_t seed, struct kentry_list *to)
 {
     while (rest.n > HEAD_BYTES) {
         struct slice body = {rest.p + HEAD_BYTES, be32_get(rest.p)};
         bool is_whole = body.n <= KENTRY_BYTES_MAX && body.n <= rest.n - HEAD_BYTES &&
-                        crc32c(0, body) == be32_get(rest.p + 4);
+                        crc32c(seed, body) == be32_get(rest.p + 4);
         struct kentry *e = is_whole ? kentry_decode(body) : NULL;
         if (e) {
             TAILQ_INSERT_TAIL(to, e, link);
@@ -42,7 +42,7 @@ static void load(struct env_job *job)
                                               : plog_small_load(job->env, f->store->dirs[i]->path,
                                                                 KTIMELINE_FILE, &content);
         f->err = e && e != ERR_NOTFOUND ? e : f->err;
-        parse(buf_slice(&content), &f->loaded);
+        parse(buf_slice(&content), f->seed, &f->loaded);
         buf_clear(&content);
     }
     buf_fini(&content);
@@ -73,7 +73,7 @@ static void save(struct env_job *job)
     const char *dir = f->store->dirs[f->dir]->path;
     for (size_t at = 0; at < f->records.n; at += HEAD_BYTES + be32_get(f->records.p + at)) {
         uint8_t *head = f->records.p + at;
-        be32_put(head + 4, crc32c(0, slice_of(head + HEAD_BYTES, be32_get(head))));
+        be32_put(head + 4, crc32c(f->seed, slice_of(head + HEAD_BYTES, be32_get(head))));
     }
     f->err = f->size ? append(job->env, dir, f)
                      : plog_small_replace(job->env, dir, KTIMELINE_FILE, buf_slice(&f->records));
@@ -105,10 +105,7 @@ static void on_loaded(struct kstore *s, struct kstore_job *j)
 {
     struct ktimeline_file *f = (struct ktimeline_file *)j;
     bool has_unwritten = f->entries->arrivals > f->written;
-    for (struct kentry *e; (e = TAILQ_FIRST(&f->loaded));) {
-        TAILQ_REMOVE(&f->loaded, e, link);
-        kentries_put(f->entries, e, s->env->wall);
-    }
+    kentries_put_all(f->entries, &f->loaded, s->env->wall);
     f->written = has_unwritten ? 0 : f->entries->arrivals;
     f->runs = false;
     f->is_loaded = !f->err || ++f->failed_loads == LOADS_MAX;
@@ -182,9 +179,11 @@ void ktimeline_file_run(struct ktimeline_file *f)
     }
 }
 
-void ktimeline_file_init(struct ktimeline_file *f, struct kstore *store, struct kentries *entries)
+void ktimeline_file_init(struct ktimeline_file *f, struct kstore *store, struct kentries *entries,
+                         const char *cluster_id)
 {
-    *f = (struct ktimeline_file){.store = store, .entries = entries};
+    *f = (struct ktimeline_file){
+        .store = store, .entries = entries, .seed = crc32c(0, slice_str(cluster_id))};
     TAILQ_INIT(&f->loaded);
 }
 

@@ -80,7 +80,7 @@ static void send_batch(struct kneighbour *n)
     struct buf events = {0};
     const struct kentry *e = kentries_after(c->entries, n->copied);
     for (size_t bytes = 0; e && bytes < KNEIGHBOURS_BATCH_BYTES; e = TAILQ_NEXT(e, link)) {
-        if (e->arrival <= n->all_until || e->event.process == c->process) {
+        if (e->arrival <= n->all_until || e->event.process == c->entries->process) {
             buf_put(&events, &(struct slice){e->bytes, e->n}, sizeof(struct slice));
             bytes += e->n;
         }
@@ -88,7 +88,8 @@ static void send_batch(struct kneighbour *n)
     n->in_flight = e ? e->arrival - 1 : c->entries->arrivals;
     kpeer_request(&n->peer, KAPI_copy_events, 0,
                   &(struct copy_events_request){(struct slice *)(void *)events.p,
-                                                (int32_t)(events.n / sizeof(struct slice))});
+                                                (int32_t)(events.n / sizeof(struct slice)),
+                                                slice_str(c->peers->meta->self.cluster_id)});
     kpeer_expect(&n->peer, TIMEOUT_MS);
     buf_fini(&events);
 }

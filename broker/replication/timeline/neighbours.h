@@ -18,8 +18,7 @@ struct kneighbours {
     const struct kentries *entries;
     LIST_HEAD(, kneighbour) list;
     bool must_choose;     // the brokers or their responses have changed
-    int64_t process;      // of this broker's own events
-    uint64_t own_arrival; // of the last of those
+    uint64_t own_arrival; // of this broker's last own event
 };
 
 void kneighbours_fini(struct kneighbours *c); // after all connections are closed

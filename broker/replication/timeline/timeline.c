@@ -1,22 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/timeline/timeline.h"
 
-#include "base/rng.h"
 #include "broker/metadata/metadata.h"
 
 static void put(void *owner, const struct kevent *e)
 {
     struct ktimeline *t = owner;
-    const struct env *env = t->loop->env;
-    if (!t->sequence) {
-        struct rng rng = {.state = env->salt + (uint64_t)env->wall.ms};
-        t->neighbours.process = (int64_t)(rng_next(&rng) >> 1);
-    }
-    struct timeline_event id = {.time_ms = env->wall.ms > 0 ? env->wall.ms : 0,
-                                .broker_id = t->neighbours.peers->meta->self.id,
-                                .process = t->neighbours.process,
-                                .sequence = ++t->sequence};
-    kentries_put(&t->entries, kentry_of_event(e, id), env->wall);
+    kentries_put_own(&t->entries, e, t->neighbours.peers->meta->self.id, t->loop->env);
     t->neighbours.own_arrival = t->entries.arrivals;
 }
 
@@ -24,7 +14,7 @@ void ktimeline_init(struct ktimeline *t, struct kstore *store, struct kpeers *pe
 {
     *t = (struct ktimeline){.loop = store->loop, .neighbours = {peers, &t->entries}};
     kentries_init(&t->entries);
-    ktimeline_file_init(&t->file, store, &t->entries);
+    ktimeline_file_init(&t->file, store, &t->entries, peers->meta->self.cluster_id);
     t->loop->events = (struct kevent_sink){put, t};
 }
 

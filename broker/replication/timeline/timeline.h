@@ -16,7 +16,6 @@ struct ktimeline {
     struct kentries entries;
     struct ktimeline_file file;
     struct kneighbours neighbours;
-    int64_t sequence; // of the last own event
     bool has_offered_file;
 };
 

@@ -169,10 +169,14 @@ def test_the_scram_users_of_the_format_let_the_first_nodes_in(tmp_path, connect)
                             *users], check=True, capture_output=True)
         node = c.start().nodes[0]
         assert not is_admitted(with_scram(connect(node.controller_port), "alice"))
+        earlier = with_scram(connect(node.controller_port), "alice")
+        earlier.ask("api_versions", 0, {})
         response = connect(node.port).ask("alter_user_scram_credentials", 0,
                                           {"deletions": [{"name": "alice", "mechanism": 1}]})
         assert response["results"][0]["error_code"] == 0
         assert not with_scram(connect(node.controller_port), "alice")
+        with pytest.raises(kwire.Closed):
+            earlier.ask("api_versions", 0, {})
 
 
 def with_tls(conn, authority, certificate=None):

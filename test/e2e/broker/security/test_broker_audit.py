@@ -5,10 +5,10 @@ import json
 import kshell
 import kwire
 import pytest
-from administer import BROKER, TOPIC, ask, configure, error, partitions
+from administer import BROKER, TOPIC, acl_entry, ask, configure, error, partitions, reassign
 from cluster import Cluster, small_topics
 from harness import poll_until
-from logins import AUTHORIZER
+from logins import ALLOW, AUTHORIZER
 
 SECRET = "not-in-the-log"
 HOSTILE = 'g"}\n{"event":"forged"}\x1b[2J\u2028\0\\'
@@ -35,6 +35,9 @@ class Site:
     def wait(self, kind, name):
         poll_until(lambda: self.events(kind, name), 30, self.cluster.logs)
         return self.events(kind, name)
+
+    def timeline(self, *options):
+        return self.shell.json("events", *options)["events"]
 
     def change(self, kind, name):
         """The values of the only such event."""
@@ -120,11 +123,46 @@ def test_a_reset_is_an_event_but_a_consumer_s_commit_is_none(site):
     assert not site.events("forged")
 
 
+def test_a_quota_has_its_names(site):
+    site.ok("quota set --user CN=a/b --client-defaults producer_byte_rate=1000")
+    (e,) = site.timeline("--search", "CN=a/b")
+    assert "the quota of user CN=a/b with the default client:" in e["text"]
+
+
+def test_what_programs_repeat_is_only_in_the_log(site):
+    trimmed = ["a-x-repartition", "a-x-subscription-response-topic",
+               "a-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic", "a-topic"]
+    site.ok("topic create --replica-assignment 2 " + " ".join(trimmed))
+    for topic in trimmed:
+        site.ok(f"produce {topic}", "a\n")
+        site.ok(f"topic trim {topic} --offset 1 --yes")
+        site.wait("topic_trimmed", topic)
+    for value in "1000000", "1000000", "2000000", None, None:
+        assert configure(site.broker.port, TOPIC, "a-topic", "retention.ms", value) == "NONE"
+    for _ in range(2):
+        assert error(site.broker.port, "create_acls", 1,
+                     creations=[acl_entry(2, "a-other", "User:ann", 3, ALLOW)]) == "NONE"
+    assert len(site.events("config_changed", "a-topic")) == 5
+    assert len(site.events("acl_created", "literal/Topic/a-other")) == 2
+    kinds = "topic_trimmed,config_changed,acl_created"
+    assert [e["new"] for e in site.timeline("--kind", kinds, "--search", "a-")] == [
+        "0=1", "retention.ms=1000000", "retention.ms=2000000", "retention.ms unset",
+        "Allow Read for User:ann from *"]
+
+
 def test_a_change_at_the_controller_listener(site):
-    site.ok("topic create direct -c retention.ms=77777")
+    site.ok("topic create direct --replica-assignment 2 -c retention.ms=77777")
     port = site.cluster.nodes[0].controller_port
     assert configure(port, TOPIC, "direct", "retention.ms", "88888") == "NONE"
     assert site.change("config_changed", "direct") == ("retention.ms=77777", "retention.ms=88888")
+    site.cluster.nodes[2].stop()
+    assert reassign(site.broker.port, "direct", [2, 3]) == "NONE"
+    assert reassign(site.broker.port, "direct", None) == "NONE"
+    assert site.change("reassignment_cancelled", "direct") == ("0=2:3", None)
+    site.cluster.nodes[2].start()  # which asks the controller at once
+    (e,) = poll_until(lambda: site.timeline("--topic", "direct", "--kind", "config_changed"), 30,
+                      site.cluster.logs)
+    assert (e["broker"], e["principal"], e["new"]) == (1, "User:ANONYMOUS", "retention.ms=88888")
 
 
 def test_another_broker_reports_the_loss_of_the_reporter(site):

@@ -71,7 +71,8 @@ static const char *objects(struct list_events_request q)
 #define OBJECTS(...) objects((struct list_events_request){__VA_ARGS__})
 
 // Broker 9 sends its event number `sequence`.
-static void receive(const char *category, const char *topic, int64_t sequence, int64_t time_ms)
+static int16_t receive_from(const char *cluster_id, const char *category, const char *topic,
+                            int64_t sequence, int64_t time_ms)
 {
     struct buf b = {0};
     kmsg_encode(&b, (struct kmsg_form){&kmsg_timeline_event, 0, true},
@@ -86,11 +87,17 @@ static void receive(const char *category, const char *topic, int64_t sequence, i
                                          .text = SLICE_LIT("")});
     struct slice events[] = {SLICE_LIT("no event"), buf_slice(&b)};
     uint32_t conn = krig_connect(r);
-    krig_ask(r, conn, KAPI_copy_events, 0, 1, &(struct copy_events_request){events, 2});
+    krig_ask(r, conn, KAPI_copy_events, 0, 1,
+             &(struct copy_events_request){events, 2, slice_str(cluster_id)});
     const struct copy_events_response *a = krig_answer(r, conn, KAPI_copy_events, 0, 1);
-    assert_int_equal(a->error_code, KERR_NONE);
     krig_disconnect(r, conn);
     buf_fini(&b);
+    return a->error_code;
+}
+
+static void receive(const char *category, const char *topic, int64_t sequence, int64_t time_ms)
+{
+    assert_int_equal(receive_from("cluster", category, topic, sequence, time_ms), KERR_NONE);
 }
 
 // ---- entries
@@ -172,7 +179,54 @@ static void events_of_a_wrong_clock_go_first(void **state)
     assert_string_equal(OBJECTS(.max_events = 1), "p+");
 }
 
+static void events_of_a_wrong_clock_do_not_hide_the_present(void **state)
+{
+    (void)state;
+    for (int i = 1; i <= 5; i++) {
+        receive("change", arena_fmt(&r->mem, "%d", i), i, r->f->env.wall.ms + 86400000);
+    }
+    assert_string_equal(OBJECTS(.max_events = 4), "5432+");
+    report(KEVENT_healing_began, NULL, "a");
+    assert_string_equal(OBJECTS(.max_events = 4), "543a+");
+    report(KEVENT_healing_began, NULL, "b");
+    report(KEVENT_healing_began, NULL, "c");
+    assert_string_equal(OBJECTS(.max_events = 4), "54cb+");
+    assert_string_equal(OBJECTS(.max_events = 7), "5432cba+");
+    assert_string_equal(OBJECTS(0), "54321cba");
+}
+
+static void a_topic_finds_the_events_that_name_its_partitions(void **state)
+{
+    (void)state;
+    kevent_report(&r->b->loop, (struct kevent){.kind = KEVENT_isr_shrunk},
+                  "broker 2 left the ISR of 3 partitions: a-0, old-pay-1-0, pay.v2-12");
+    kevent_report(&r->b->loop, (struct kevent){.kind = KEVENT_group_deleted}, "deletes group g-1");
+    static const char *const topics[] = {"a", "old-pay-1", "pay.v2", "pay", "old-pay", "v2", "g"};
+    for (size_t i = 0; i < sizeof(topics) / sizeof(*topics); i++) {
+        struct list_events_request q = {.object_type = SLICE_LIT("topic"),
+                                        .object = slice_str(topics[i])};
+        assert_int_equal(list(q)->events_n, i < 3);
+    }
+}
+
 // ---- the file
+
+static void the_events_of_another_cluster_stay_out(void **state)
+{
+    (void)state;
+    assert_int_equal(receive_from("other", "change", "x", 1, 1), KERR_INCONSISTENT_CLUSTER_ID);
+    struct ktimeline *t = &r->b->timeline;
+    ktimeline_file_fini(&t->file);
+    ktimeline_file_init(&t->file, &r->b->store, &t->entries, "other");
+    report(KEVENT_healing_began, NULL, "a");
+    krig_pass_ms(r, 1000);
+    krig_pass_ms(r, 1000);
+    assert_string_equal(OBJECTS(0), "a");
+    assert_int_equal(t->file.written, t->entries.arrivals);
+    assert_true(fake_env_peek(r->f, PATH).n > 0);
+    krig_crash(r, false);
+    assert_string_equal(OBJECTS(0), "");
+}
 
 static void the_file_outlasts_crashes_and_damage(void **state)
 {
@@ -379,6 +433,9 @@ int main(void)
         TEST(a_long_name_is_cut_and_still_found),
         TEST(a_flood_pushes_out_only_its_own),
         TEST(events_of_a_wrong_clock_go_first),
+        TEST(events_of_a_wrong_clock_do_not_hide_the_present),
+        TEST(a_topic_finds_the_events_that_name_its_partitions),
+        TEST(the_events_of_another_cluster_stay_out),
         TEST(the_file_outlasts_crashes_and_damage),
         TEST(a_full_disk_only_delays_the_file),
         TEST(an_idle_timeline_writes_nothing),
