@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/metadata.h"
 #include "broker/metadata/rules.h"
@@ -140,6 +141,8 @@ static void clear(struct kchronicle_sum *t)
 {
     buf_fini(&t->topic);
     buf_fini(&t->examples);
+    knames_fini(&t->counted);
+    arena_fini(&t->mem);
     *t = (struct kchronicle_sum){0};
 }
 
@@ -194,11 +197,28 @@ static int64_t gather_ms(const struct kchronicle *c, struct mono now)
     return ms < REPORT_MS ? ms : REPORT_MS;
 }
 
+static bool is_new(struct kchronicle_sum *t, uint64_t seed, struct slice topic, int32_t index)
+{
+    uint64_t key[] = {hash_bytes(seed, topic), (uint64_t)index};
+    if (!t->partitions) {
+        knames_init(&t->counted, seed);
+    } else if (knames_get(&t->counted, slice_of(key, sizeof(key)))) {
+        return false;
+    }
+    struct kname *x = arena_alloc(&t->mem, sizeof(*x));
+    x->name = arena_copy(&t->mem, slice_of(key, sizeof(key)));
+    knames_put(&t->counted, x);
+    return true;
+}
+
 static void add_partition(struct kmetadata *meta, struct kchronicle_sum *t, struct slice topic,
                           int32_t index)
 {
     struct kchronicle *c = &meta->chronicle;
     t->last_change = ++c->changes;
+    if (!is_new(t, meta->env->seed, topic, index)) {
+        return;
+    }
     if (!t->partitions++) {
         buf_put_slice(&t->topic, topic);
     } else if (!slice_eq(buf_slice(&t->topic), topic)) {

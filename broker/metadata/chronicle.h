@@ -11,6 +11,7 @@
 #pragma once
 
 #include "broker/base/loop.h"
+#include "broker/base/names.h"
 #include "broker/base/update.h"
 
 struct kmetadata;
@@ -24,7 +25,9 @@ struct kchronicle_sum {
     struct buf topic; // of all these partitions; empty: there are several
     struct buf examples;
     int64_t examples_n;
-    uint64_t last_change; // its number
+    uint64_t last_change;  // its number
+    struct knames counted; // the partitions, which may change several times
+    struct arena mem;
 };
 
 struct kchronicle {

@@ -318,9 +318,12 @@ static void test_the_last_sum_tells_the_present_state(void **state)
     struct krig *r = krig_new("");
     tell_brokers(r, -1, true);
     tell_isr(r, 1, 8, 1);
-    tell_isr(r, 1, -1, 2);
-    tell_isr(r, 1, 8, 1);
+    for (int i = 0; i < 2; i++) {
+        tell_isr(r, 1, -1, 2);
+        tell_isr(r, 1, 8, 1);
+    }
     krig_pass_ms(r, 100);
+    assert_logged(r, "broker 9 left the ISR of 1 partition: t-0\n");
     const char *log = arena_fmt(&r->mem, "%.*s", SLICE_ARG(buf_slice(&r->f->log)));
     static const char *const order[] = {"[leaders_lost", "[isr_expanded", "[leaders_changed",
                                         "[isr_shrunk"};
