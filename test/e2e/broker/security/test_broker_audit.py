@@ -5,7 +5,16 @@ import json
 import kshell
 import kwire
 import pytest
-from administer import BROKER, TOPIC, acl_entry, ask, configure, error, partitions, reassign
+from administer import (
+    BROKER,
+    TOPIC,
+    acl_entry,
+    ask,
+    configure,
+    error,
+    partitions,
+    reassign,
+)
 from cluster import Cluster, small_topics
 from harness import poll_until
 from logins import ALLOW, AUTHORIZER
