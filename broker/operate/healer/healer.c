@@ -7,7 +7,7 @@
 
 enum {
     HASTE = 10,       // while it acts, a round may follow after this part of the interval
-    FACTS_MS = 10000, // older facts are not acted on, as after a pause of the process
+    FACTS_MS = 60000, // older facts are not acted on, as after a pause of the process
 };
 
 static bool is_in_charge(const struct khealer *h)

@@ -74,7 +74,7 @@ static void tell_end(struct khealer_round *r)
     bool goes_on = r->plan.moves_n && h->reason.p && slice_eq_str(h->reason, r->plan.reason);
     if (h->reason.p && !goes_on && !r->plan.moving_n) {
         kevent_report(h->rm->loop, (struct kevent){.kind = KEVENT_healing_ended},
-                      "self-healing has finished its moves; the last were because %.*s",
+                      "the moves of self-healing have ended; the last were because %.*s",
                       SLICE_ARG(h->reason));
         ktext_drop(&h->reason);
     }

@@ -156,7 +156,7 @@ def test_one_node_is_destroyed_one_is_slow_and_one_is_new(tmp_path):
             told = story(c)
             print(told)
             for part in ("broker 1 has been down", "broker 4 is slow", "broker 4 has been slow",
-                         "broker 6", "has finished its moves"):
+                         "broker 6", "have ended"):
                 assert part in told
             delay.unlink()
             traffic.finish()
