@@ -159,10 +159,10 @@ static void begin_round(struct user *u)
     } else if (world_chance(u->w, 1, 4)) {
         user_ask(u, u->controller, KAPI_elect_leaders, 2,
                  &(struct elect_leaders_request){.timeout_ms = BROKER_TIMEOUT_MS});
-    } else if (u->w->opt.healing && !world_chance(u->w, 1, 10)) { // self-healing waits for her
-        user_succeed(u);
-    } else {
+    } else if (!u->w->opt.healing || world_chance(u->w, 1, 10)) { // self-healing waits for her
         reassign(u, any_partition(u));
+    } else {
+        user_succeed(u);
     }
 }
 

@@ -55,6 +55,10 @@ struct kheal_remedy kheal_fill(struct kheal_planner *p)
             int64_t own = c->brokers[b].record.position;
             position = own > position ? own : position;
             r.broker = b;
+        } else if (is_filling(p, b) && kheal_may_lead(p, b) && !c->brokers[b].is_cordoned &&
+                   c->now_ms - c->brokers[b].watch.changed_at >= kheal_calm_ms(&c->conf)) {
+            kheal_obstruct(p, arena_fmt(p->mem, "broker %d lacks its share", c->brokers[b].id),
+                           "its disk has failed, or is too full; see self.healing.disk.percent");
         }
     }
     if (r.broker < 0) {

@@ -94,7 +94,7 @@ void khealer_members_complete(struct khealer *h, struct arena *mem)
 {
     visit_replicas(h, NULL);
     const struct kcluster_update *all = h->rm->meta->brokers;
-    if (h->members_n == (size_t)(all->brokers_n + all->fenced_n)) {
+    if (h->members_n == (size_t)all->brokers_n + (size_t)all->fenced_n) {
         return;
     }
     bool *used = arena_zalloc(mem, h->members_n);

@@ -117,7 +117,7 @@ static bool put_partition(struct kfetch *f, struct kslot *x, struct fetch_respon
         error = KERR_NONE; // the segment has just left the disk, or too much is being checked
     }
     // Kafka: ReplicaManager.readFromLog, which expects all other errors.
-    if (x->replica && (error == KERR_CORRUPT_MESSAGE || error == KERR_UNKNOWN_SERVER_ERROR)) {
+    if ((error == KERR_CORRUPT_MESSAGE || error == KERR_UNKNOWN_SERVER_ERROR) && x->replica) {
         kreplica_count(x->replica, KTRAFFIC_FAILED_FETCHES, 1);
     }
     x->bucket_error = KERR_NONE;

@@ -10,12 +10,7 @@
 #include "broker/limits.h"
 #include "env.h"
 
-enum {
-    NAME_BYTES_MAX = 512,
-    VALUE_BYTES_MAX = 2048,
-    // A full shelf is thinned out to this size, so that its sorting is rare.
-    THINNED_BYTES = KLIMIT_TIMELINE_BYTES / 8 * 7
-};
+enum { NAME_BYTES_MAX = 512, VALUE_BYTES_MAX = 2048 };
 
 static struct kmsg_form form(void)
 {
@@ -128,13 +123,14 @@ static void rank(const struct kshelf *s, struct wall now, struct claim *v)
     rank_in_groups(s, v);
 }
 
+// An eighth of the shelf goes, so that its sorting is rare.
 static void thin_out(struct kentries *all, struct kshelf *s, struct wall now)
 {
     struct claim *v = mem_alloc(s->n * sizeof(*v));
     rank(s, now, v);
     for (size_t i = 0; i < s->n; i++) {
         struct kentry **e = &s->v[v[i].at];
-        if (v[i].rank > THINNED_BYTES) {
+        if (v[i].rank > all->shelf_bytes / 8 * 7) {
             s->bytes -= size_of(*e);
             TAILQ_REMOVE(&all->arrived, *e, link);
             mem_free(*e);
@@ -155,7 +151,7 @@ static void thin_out(struct kentries *all, struct kshelf *s, struct wall now)
 
 void kentries_init(struct kentries *all)
 {
-    *all = (struct kentries){0};
+    *all = (struct kentries){.shelf_bytes = KLIMIT_TIMELINE_BYTES};
     TAILQ_INIT(&all->arrived);
 }
 
@@ -208,7 +204,7 @@ void kentries_put(struct kentries *all, struct kentry *e, struct wall now)
     s->bytes += size_of(e);
     e->arrival = ++all->arrivals;
     TAILQ_INSERT_TAIL(&all->arrived, e, link);
-    if (s->bytes > KLIMIT_TIMELINE_BYTES) {
+    if (s->bytes > all->shelf_bytes) {
         thin_out(all, s, now);
     }
 }

@@ -2,7 +2,7 @@
 //
 // struct kentries: the events that a broker keeps, its own and those of others.
 //
-// Each category has KLIMIT_TIMELINE_BYTES. Within a full category the kinds share that space
+// Each category has `shelf_bytes`. Within a full category the kinds share that space
 // evenly, and within a kind the principals. So a flood pushes out only its own older events, and
 // rare events stay for long.
 #pragma once
@@ -29,6 +29,7 @@ TAILQ_HEAD(kentry_list, kentry);
 struct kentries {
     struct kentry_list arrived; // in the order of `arrival`
     uint64_t arrivals;
+    size_t shelf_bytes;        // KLIMIT_TIMELINE_BYTES, unless the owner lowers it
     int64_t process, sequence; // of the last own event
     // The shelf of KEVENT_ACCESS has the categories of later releases.
     struct kshelf {

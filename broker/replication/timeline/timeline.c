@@ -14,6 +14,7 @@ void ktimeline_init(struct ktimeline *t, struct kstore *store, struct kpeers *pe
 {
     *t = (struct ktimeline){.loop = store->loop, .neighbours = {peers, &t->entries}};
     kentries_init(&t->entries);
+    t->entries.shelf_bytes = (size_t)store->set->timeline_bytes;
     ktimeline_file_init(&t->file, store, &t->entries, peers->meta->self.cluster_id);
     t->loop->events = (struct kevent_sink){put, t};
 }

@@ -16,7 +16,8 @@ from traffic import Traffic
 
 HEALING = {**QUICK, **small_topics(3), "console.listener": "off", "num.partitions": 10,
            "self.healing.mode": "act", "self.healing.delay.ms": 1500,
-           "self.healing.interval.ms": 300}
+           "self.healing.interval.ms": 300,
+           "self.healing.disk.percent": 100}  # the disk of this machine may be nearly full
 SLOW_MS = 500
 STATE = "/config/healing/state"
 PLAIN = {"transactional_id": None, "producer_id": -1, "producer_epoch": -1}

@@ -91,7 +91,11 @@ OWN_KEYS = {"allow.everyone.if.no.acl.found", "broker.suspicion.timeout.ms", "co
             "console.login.listener.name", "metrics.group.lag.interval.ms",
             "coordinator.hash", "metrics.listener", "num.threads", "super.users",
             "takeover.lost.nodes", "console.access", "console.cluster.name",
-            "log.scrub.interval.ms",
+            "log.scrub.interval.ms", "replica.recovery.time.percent", "logging.format",
+            "metrics.per.partition.enable", "audit.access.topics", "events.category.bytes",
+            *(f"self.healing.{key}" for key in (
+                "mode", "delay.ms", "interval.ms", "slow.ms", "disk.percent",
+                "traffic.bytes.per.second")),
             *(f"console.schema.registry.{key}" for key in (
                 "url", "basic.auth.user.info", "ssl.truststore.location", "ssl.truststore.password",
                 "ssl.keystore.location", "ssl.keystore.password"))}

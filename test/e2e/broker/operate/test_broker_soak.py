@@ -33,6 +33,8 @@ SETTINGS = {
     "transactional.id.expiration.ms": EXPIRY_MS, "producer.id.expiration.ms": EXPIRY_MS,
     "log.retention.check.interval.ms": 200, "offsets.retention.check.interval.ms": 200,
     "log.index.interval.bytes": 2**30,  # the indexes of a segment grow in memory until it is full
+    "events.category.bytes": 4096,  # so that the timeline reaches its bound in the first rounds
+    "self.healing.interval.ms": 100,  # and self-healing writes its znode before them
     "group.consumer.assignment.interval.ms": 0, "group.share.assignment.interval.ms": 0}
 numbers = itertools.count(100)
 

@@ -70,7 +70,8 @@ def founder(tmp_path):
             node.launch()
         for node in founders:
             wait_for_line(node, "leads the controllers")
-        (leader,) = [n for n in founders if replicate(n) == 0]
+        (leader,) = [n for n in founders if f"node {n.id} leads the controllers" in n.log(0)]
+        assert replicate(leader) == 0
         yield leader
 
 

@@ -15,8 +15,9 @@ static void delay(int fd)
     char link[64], path[4096] = "";
     struct stat file;
     snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    if (!stat(getenv("WRITE_TIME_FILE"), &file) && readlink(link, path, sizeof(path) - 1) > 0 &&
-        strstr(path, getenv("WRITE_ONLY")) == path) {
+    const char *time_file = getenv("WRITE_TIME_FILE"), *only = getenv("WRITE_ONLY");
+    if (time_file && only && !stat(time_file, &file) &&
+        readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, only) == path) {
         usleep((useconds_t)file.st_size * 1000);
     }
 }

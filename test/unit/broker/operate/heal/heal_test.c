@@ -228,8 +228,8 @@ static void carry_out(struct log *l, const struct kheal_partition *x)
         int32_t copies = 0;
         assert_int_equal(x->target_n, l->n);
         for (int32_t k = 0; k < l->n; k++) {
-            assert_false(has(x->target, k, x->target[k]));
-            copies += !has(l->replicas, l->n, x->target[k]);
+            assert_false(has(l->stored, k, l->stored[k]));
+            copies += !has(l->replicas, l->n, l->stored[k]);
         }
         memcpy(copies ? l->to : l->replicas, l->stored, sizeof(l->stored));
         l->to_n = copies ? l->n : 0;
@@ -636,6 +636,18 @@ static void test_a_broker_without_a_rack_costs_no_spread(void **state)
     expect(w.plan.obstacle, "broker 3 has no broker.rack");
 }
 
+static void test_a_new_broker_without_room_is_reported(void **state)
+{
+    (void)state;
+    begin_calm("---", 30, 2);
+    add_broker(NULL);
+    w.nodes[3].has_failed_disk = true;
+    assert_int_equal(run(CALM - 1), 0);
+    assert_null(w.plan.obstacle);
+    assert_int_equal(run(2), 0);
+    expect(w.plan.obstacle, "broker 3 lacks its share");
+}
+
 static void test_an_uneven_cluster_is_left_alone(void **state)
 {
     (void)state;
@@ -873,6 +885,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_broker_does_not_keep_a_new_one_empty),
         cmocka_unit_test(test_a_new_broker_is_filled_after_a_rolling_restart),
         cmocka_unit_test(test_a_broker_without_a_rack_costs_no_spread),
+        cmocka_unit_test(test_a_new_broker_without_room_is_reported),
         cmocka_unit_test(test_an_uneven_cluster_is_left_alone),
         cmocka_unit_test(test_replicas_are_spread_over_the_racks),
         cmocka_unit_test(test_a_full_disk_is_relieved_as_far_as_others_have_room),

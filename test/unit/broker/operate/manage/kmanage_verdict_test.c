@@ -53,6 +53,8 @@ static void expect(struct kmanage_cluster *c, enum kmanage_verdict verdict, cons
     assert_string_equal(c->summary, summary);
     assert_int_equal(c->verdict, verdict);
     arena_fini(&c->task.mem);
+    c->findings = NULL;
+    c->findings_n = 0;
 }
 
 static void disks(void **state)
