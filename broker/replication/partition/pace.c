@@ -6,8 +6,9 @@
 #define MS 1000000LL
 
 enum {
-    BURST_MS = 1,       // that a fetch may always take beyond the base
-    CREDIT_MS = 2,      // a timer fires so late, and the next pause makes up for it
+    BURST_NS =
+        5000,      // for each percent of the time: a fetch may always take so much beyond the base
+    CREDIT_MS = 2, // a timer fires so late, and the next pause makes up for it
     PAUSE_MAX_MS = 500, // after a stall, which says nothing about the bandwidth
     MEMORY_MS = 2000,   // of `fetched` and `produced`
     GAIN = 2
@@ -21,7 +22,8 @@ static void adapt_room(struct kpace *p, const struct kpace_fetch *f, bool is_los
     } else if (p->room == KPACE_ROOM_MIN) { // the path itself has become slower
         p->base_ns += (took_ns - p->base_ns) / 8;
     }
-    int64_t allowed_ns = p->base_ns / 2 > BURST_MS * MS ? p->base_ns / 2 : BURST_MS * MS;
+    int64_t burst_ns = BURST_NS * f->percent;
+    int64_t allowed_ns = p->base_ns / 2 > burst_ns ? p->base_ns / 2 : burst_ns;
     if (!is_losing && took_ns > p->base_ns + allowed_ns) {
         p->room -= p->room / 4;
     } else if (f->bytes >= p->room / 2) {

@@ -53,8 +53,8 @@ static void test_a_fast_link_is_used_in_short_bursts(void **state)
 {
     (void)state;
     struct outcome o = recover((struct link){.round_trip_ns = 200 * US, .bytes_per_s = 1250 * MB});
-    assert_in_range(o.bytes_per_s, 200 * MB, 313 * MB);
-    assert_in_range(o.burst_ns, 0, 1500 * US);
+    assert_in_range(o.bytes_per_s, 80 * MB, 313 * MB);
+    assert_in_range(o.burst_ns, 0, 200 * US);
 }
 
 static void test_a_thin_link_stays_mostly_free(void **state)
@@ -78,7 +78,7 @@ static void test_several_leaders_share_the_time(void **state)
     (void)state;
     struct outcome o =
         recover((struct link){.round_trip_ns = 200 * US, .bytes_per_s = 125 * MB, .sharers = 4});
-    assert_in_range(4 * o.bytes_per_s, 20 * MB, 32 * MB);
+    assert_in_range(4 * o.bytes_per_s, 12 * MB, 32 * MB);
 }
 
 static void test_a_recovery_outruns_its_producers(void **state)
