@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "broker/coordination/runtime/coordinators.h"
+#include "broker/metadata/brokers.h"
 #include "broker/metadata/links.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/replica/append.h"
@@ -85,13 +86,26 @@ static void on_aborted(struct kappend *a)
     finish(s);
 }
 
+// After a lossy election, a running replica outside of the ISR may be about to claim a longer log,
+// which has the transaction. It gets the time of the first few searches for that.
+static bool may_be_claimed(const struct kcoordinators *rt, const struct kcluster_partition *p)
+{
+    bool may = false;
+    for (int32_t i = 0; i < p->replicas_n && p->lossy_epoch > 0; i++) {
+        may |= kbrokers_find(rt->meta, p->replicas[i]) &&
+               !kcluster_ids_have(p->isr, p->isr_n, p->replicas[i]);
+    }
+    return may && rt->orphans.pause_ms < PAUSE_MAX_MS;
+}
+
 // A coordinator in an earlier epoch has been replaced, and may lack a transaction that is alive.
 static bool have_all_answered(const struct korphan_search *s)
 {
     const struct kcluster_topic *t = state_topic(s->rt);
     bool have = t && t->partitions_n == s->epochs_n;
     for (int32_t i = 0; have && i < s->epochs_n; i++) {
-        have = s->epochs[i] >= 0 && s->epochs[i] >= t->partitions[i].leader_epoch;
+        have = s->epochs[i] >= 0 && s->epochs[i] >= t->partitions[i].leader_epoch &&
+               !may_be_claimed(s->rt, &t->partitions[i]);
     }
     return have;
 }

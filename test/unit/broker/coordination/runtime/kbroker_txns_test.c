@@ -304,6 +304,59 @@ static void test_the_next_coordinator_gives_up_an_unknown_topic(void **state)
     krig_free(&w.r);
 }
 
+// Broker 8 runs, and is a replica of a __transaction_state that this broker leads with an empty log.
+static void elect_with_a_loss(struct krig *r)
+{
+    static const int32_t replicas[] = {7, 8};
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
+    struct kcluster_broker *brokers = arena_zalloc(&n->mem, 2 * sizeof(*brokers));
+    kbroker_endpoints(r->b, &n->mem, &brokers[0]);
+    brokers[1] = brokers[0];
+    brokers[1].id = 8;
+    n->brokers = brokers;
+    n->brokers_n = 2;
+    krig_tell(r, n);
+    n = kcluster_update_new(KCLUSTER_TOPIC);
+    struct kcluster_topic *t = arena_alloc(&n->mem, sizeof(*t));
+    struct kcluster_partition *p = arena_alloc(&n->mem, sizeof(*p));
+    *p = (struct kcluster_partition){.leader = 7,
+                                     .leader_epoch = r->leader_epoch,
+                                     .lossy_epoch = r->leader_epoch,
+                                     .replicas = replicas,
+                                     .replicas_n = 2,
+                                     .isr = replicas,
+                                     .isr_n = 1};
+    *t = (struct kcluster_topic){.name = SLICE_LIT("__transaction_state"),
+                                 .id = "another",
+                                 .partitions = p,
+                                 .partitions_n = 1};
+    n->topic = t;
+    krig_tell(r, n);
+    krig_turn(r);
+}
+
+static void test_an_unknown_transaction_waits_for_a_longer_log_of_its_coordinator(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(add(&w, "t"), 0);
+    assert_int_equal(produce(&w, "a"), 0);
+    krig_crash(w.r, false);
+    w.c = krig_connect(w.r);
+    krig_topic(w.r, "t", 1);
+    elect_with_a_loss(w.r);
+    for (int i = 0; i < 5; i++) {
+        krig_pass_ms(w.r, 100);
+    }
+    assert_int_equal(fetch(&w, 0)->last_stable_offset, 0);
+    for (int i = 0; i < 25; i++) {
+        krig_pass_ms(w.r, 100);
+    }
+    assert_int_equal(fetch(&w, 0)->last_stable_offset, 2);
+    krig_free(&w.r);
+}
+
 static void test_a_marker_needs_a_producer(void **state)
 {
     (void)state;
@@ -479,6 +532,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_before_the_markers),
         cmocka_unit_test(test_a_deleted_topic_needs_no_marker),
         cmocka_unit_test(test_the_next_coordinator_gives_up_an_unknown_topic),
+        cmocka_unit_test(test_an_unknown_transaction_waits_for_a_longer_log_of_its_coordinator),
         cmocka_unit_test(test_a_marker_needs_a_producer),
         cmocka_unit_test(test_without_verification),
         cmocka_unit_test(test_leaders_add_the_partitions),
