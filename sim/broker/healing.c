@@ -18,10 +18,11 @@ enum { LOOK_MS = 20, SLOW_JOB_MS = 400, PATIENCE_S = 300, REST_DELAYS = 5 };
 struct drill {
     struct operator_state *o;
     struct cluster *c;
-    int32_t lost, slow;        // ids; -1: none
-    int32_t witness;           // a broker that stays well
-    int32_t floor[LAYOUT_MAX]; // for each partition: the most in-sync replicas that it has had
-    int64_t versions;          // the sum of the topics' versions
+    int32_t lost, slow;            // ids; -1: none
+    int32_t witness;               // a broker that stays well
+    int32_t floor[LAYOUT_MAX];     // for each partition: the most in-sync replicas that it has had
+    uint32_t replicas[LAYOUT_MAX]; // at the last look, with a bit for each broker
+    int64_t versions;              // the sum of the topics' versions
     char why[200];
 };
 
@@ -60,7 +61,8 @@ static bool has(const struct kcluster_partition *p, int32_t id)
     return kcluster_ids_have(p->replicas, p->replicas_n, id);
 }
 
-// A slow replica may drop out of the ISR by itself.
+// A slow replica may drop out of the ISR by itself. A slow leader may also drop its followers after
+// replica.lag.time.max.ms, as in Kafka, which shows in replicas that have not changed.
 static bool keeps_copies(struct drill *d, const char *name, int32_t n,
                          const struct kcluster_partition *p)
 {
@@ -68,9 +70,17 @@ static bool keeps_copies(struct drill *d, const char *name, int32_t n,
     for (int32_t i = 0; i < p->isr_n; i++) {
         copies += p->isr[i] != d->lost && p->isr[i] != d->slow;
     }
-    if (copies < d->floor[n]) {
-        report_fail(&d->c->w->report, "%s has %d healthy in-sync replicas, and has had %d", name,
-                    copies, d->floor[n]);
+    uint32_t replicas = 0;
+    for (int32_t i = 0; i < p->replicas_n; i++) {
+        replicas |= 1U << p->replicas[i];
+    }
+    bool is_leaders_choice = p->leader == d->slow && replicas == d->replicas[n];
+    d->replicas[n] = replicas;
+    if (copies < d->floor[n] && !is_leaders_choice) {
+        report_fail(&d->c->w->report,
+                    "%s has %d healthy in-sync replicas, and has had %d; broker %d leads it in "
+                    "epoch %d, with %d of %d replicas in sync",
+                    name, copies, d->floor[n], p->leader, p->leader_epoch, p->isr_n, p->replicas_n);
     }
     d->floor[n] = copies < factor ? copies : factor;
     return true;

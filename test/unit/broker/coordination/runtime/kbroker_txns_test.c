@@ -335,7 +335,7 @@ static void elect_with_a_loss(struct krig *r)
     krig_turn(r);
 }
 
-static void test_an_unknown_transaction_waits_for_a_longer_log_of_its_coordinator(void **state)
+static void test_an_unknown_transaction_waits_for_a_longer_log(void **state)
 {
     (void)state;
     struct world w;
@@ -532,7 +532,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_before_the_markers),
         cmocka_unit_test(test_a_deleted_topic_needs_no_marker),
         cmocka_unit_test(test_the_next_coordinator_gives_up_an_unknown_topic),
-        cmocka_unit_test(test_an_unknown_transaction_waits_for_a_longer_log_of_its_coordinator),
+        cmocka_unit_test(test_an_unknown_transaction_waits_for_a_longer_log),
         cmocka_unit_test(test_a_marker_needs_a_producer),
         cmocka_unit_test(test_without_verification),
         cmocka_unit_test(test_leaders_add_the_partitions),
