@@ -304,7 +304,7 @@ static void test_the_next_coordinator_gives_up_an_unknown_topic(void **state)
     krig_free(&w.r);
 }
 
-// Broker 8 runs, and is a replica of a __transaction_state that this broker leads with an empty log.
+// This broker leads __transaction_state with an empty log. Broker 8 runs, and is a replica.
 static void elect_with_a_loss(struct krig *r)
 {
     static const int32_t replicas[] = {7, 8};

@@ -112,8 +112,8 @@ static void a_notice_is_shown_once_and_is_no_problem(void **state)
     struct kmanage_cluster c = {0};
     report(&c, "a", KFINDING_NOTICE, "look\033[2J\n");
     report(&c, "a", KFINDING_NOTICE, "look\033[2J\n");
-    expect(&c, KMANAGE_WELL, "0 brokers, 0 topics, 0 partitions; look?[2J?");
     assert_int_equal(c.findings_n, 1);
+    expect(&c, KMANAGE_WELL, "0 brokers, 0 topics, 0 partitions; look?[2J?");
     assert_int_equal(c.problems_n, 0);
 }
 
@@ -125,8 +125,8 @@ static void many_findings_hide_no_worse_one(void **state)
         report(&c, "a", KFINDING_DEGRADED, arena_fmt(&c.task.mem, "mild %d", i));
     }
     report(&c, "b", KFINDING_FAILING + 1, "grave");
-    expect(&c, KMANAGE_FAILING, "grave; mild 0");
     assert_int_equal(c.findings_n, KMANAGE_FINDINGS_MAX);
+    expect(&c, KMANAGE_FAILING, "grave; mild 0");
 }
 
 // The voters 4 and 5 follow the leader, and only 4 has the role broker.
