@@ -54,6 +54,7 @@ void kremote_fini(struct kremote *r)
     }
     kloop_cancel(r->loop, &r->creation);
     ktroubles_fini(r);
+    kholds_fini(&r->holds);
     kplaces_fini(&r->places);
     kcache_fini(&r->cache);
     kleftovers_fini(r);

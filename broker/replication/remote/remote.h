@@ -7,6 +7,7 @@
 #include "broker/metadata/metadata.h"
 #include "broker/replication/remote/cache.h"
 #include "broker/replication/remote/feed.h"
+#include "broker/replication/remote/holds.h"
 #include "broker/replication/remote/leftovers.h"
 #include "broker/replication/remote/owner.h"
 #include "broker/replication/remote/read.h"
@@ -34,6 +35,7 @@ struct kremote {
     struct kfeed feed;
     struct kowner owner;
     struct kreaper reaper;
+    struct kholds holds;
     struct kleftovers leftovers;
     struct kcache cache;
     struct kplaces places;

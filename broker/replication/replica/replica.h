@@ -95,6 +95,13 @@ struct kreplica_watch {
     LIST_ENTRY(kreplica_watch) link;
 };
 
+// What the newest restore point has of a leader's log: see broker/backup/member.h.
+struct kreplica_backup {
+    bool is_behind;           // the point lacks records from before its cut
+    int64_t end, bytes;       // of its records
+    struct mono behind_since; // it has the records that were committed before this; 0: not known
+};
+
 enum { KREPLICA_HELD_MS = 5 };       // after which a log that kstore_is_held() is tried again
 enum { KREPLICA_NOT_DIVERGED = -2 }; // an epoch; -1 means that the leader does not know the epoch
 
@@ -121,6 +128,7 @@ struct kreplica {
     struct kcondition condition; // what is wrong with the replica
     struct kloss loss;
     struct kreplica_load load;
+    struct kreplica_backup backup;
     struct ksuspicion suspicion;
     struct kfollow follow;
     TAILQ_HEAD(, kslot) slots; // of the fetch sessions that read it

@@ -204,6 +204,13 @@ static bool is_own_state(const struct kremoval *r, const struct kremoval_facts *
     return r->epoch == r->leader_epoch;
 }
 
+// The offset is the round of the object, and the bound that of the oldest kept point. Later points
+// use an older object only if that one does.
+static bool is_in_no_point(const struct kremoval *r, const struct kremoval_facts *f)
+{
+    return r->offset <= r->bound && !f->is_in_use;
+}
+
 // ---- the judge
 
 static const struct row {

@@ -64,7 +64,7 @@ struct kremoval_facts {
     bool is_damaged; // the log lacks records, or may do so
     bool is_open;    // its topic id was compared with the metadata when it was opened
     bool is_aside;   // it is a file that was set aside
-    bool is_in_use;  // the metadata have a topic with the id of these objects
+    bool is_in_use;  // the metadata have a topic with the id of these objects, or a point has them
     // Only during recovery.
     int64_t saved_start;   // of the checkpoint
     int64_t unsynced_from; // a power cut can have taken the records from here on; -1: none
