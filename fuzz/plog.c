@@ -36,7 +36,7 @@ static void compact(struct pkit *k)
     plog_configure(k->log, &k->conf);
     plog_set_high_watermark(k->log, plog_state(k->log).end);
     must(plog_flush(k->log) == ERR_OK);
-    struct plog_compaction *c = plog_compact_begin(k->log, k->now);
+    struct plog_compaction *c = plog_compact_begin(k->log, INT64_MAX, k->now);
     if (c) {
         int64_t end = plog_state(k->log).end;
         while (plog_compact_run(c, 300)) {

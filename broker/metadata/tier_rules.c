@@ -125,6 +125,9 @@ bool ktier_rules_check_own(const struct ksettings *set, struct slice topic, stru
 void ktier_rules_enforce(const struct ksettings *set, struct slice topic, struct ktopic_conf *c)
 {
     c->remote = c->remote && !is_brokers_own(set, topic);
+    if (is_brokers_own(set, topic)) {
+        c->remote_backup = KTIER_BACKUP_OFF;
+    }
     if (c->remote) {
         c->cleanup &= ~(int64_t)KCLEANUP_COMPACT;
     }

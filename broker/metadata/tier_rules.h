@@ -5,6 +5,8 @@
 
 #include "broker/metadata/topic_config.h"
 
+enum { KTIER_BACKUP_AUTO, KTIER_BACKUP_ON, KTIER_BACKUP_OFF }; // remote.log.backup.enable
+
 // Whether a topic can get these settings. before: NULL for a new topic. `why` explains a refusal.
 bool ktier_rules_check(const struct ksettings *set, struct slice topic,
                        const struct ktopic_conf *before, const struct ktopic_conf *after,

@@ -58,7 +58,9 @@ enum kcoord_event_type {
     KCOORD_FEATURES,    // their levels have changed
     KCOORD_SHARE_STATE, // errand, list: it has the results of that action
     // For transactions.
-    KCOORD_MARKED // mark, fresh_id: every partition has its marker, or was deleted
+    KCOORD_MARKED, // mark, fresh_id: every partition has its marker, or was deleted
+    KCOORD_HOLD,   // no commit is decided from now on, and the requests for one wait
+    KCOORD_RELEASE // fresh_id: they go on
 };
 
 struct kcoord_event {

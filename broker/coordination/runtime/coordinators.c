@@ -138,8 +138,7 @@ static void step_txns(struct kcoordinator *c, struct kcoord_event *ev, struct kc
     if (ev->type == KCOORD_UNLOAD) {
         kmarker_sender_cancel(rt, ev->partition);
     }
-    bool may_take_id = ev->type == KCOORD_REQUEST || ev->type == KCOORD_MARKED;
-    ev->fresh_id = may_take_id ? kproducer_ids_next(rt->admin) : -1;
+    ev->fresh_id = ktxn_needs_fresh_id(ev->type) ? kproducer_ids_next(rt->admin) : -1;
     ev->txn_level = rt->meta->features.levels[KFEATURE_TRANSACTION];
     ktxn_step(c->core, ev, out);
     if (out->took_id) {
@@ -164,6 +163,25 @@ static const struct kcoordinator_ops txn_ops = {.topic = KTXNS_TOPIC,
                                                 .step = step_txns,
                                                 .log = log_by_subject,
                                                 .write_timeout_ms = txn_write_timeout_ms};
+
+void kcoordinators_hold_commits(struct kcoordinators *rt, bool holds)
+{
+    kcoordinator_step(&rt->txns,
+                      (struct kcoord_event){.type = holds ? KCOORD_HOLD : KCOORD_RELEASE});
+}
+
+bool kcoordinators_has_txns(const struct kcoordinators *rt, int32_t partition)
+{
+    return ktxn_is_loaded(rt->txns.core, partition);
+}
+
+void kcoordinators_visit_commits(const struct kcoordinators *rt,
+                                 void (*each)(void *ctx, struct slice transactional_id,
+                                              int64_t decided_ms),
+                                 void *ctx)
+{
+    ktxn_visit_commits(rt->txns.core, each, ctx);
+}
 
 // ---- share partitions ---------------------------------------------------------------------------
 

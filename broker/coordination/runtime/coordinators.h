@@ -36,6 +36,18 @@ void kcoordinators_fini(struct kcoordinators *rt);
 void kcoordinators_on_metadata(struct kcoordinators *rt, const struct kmetadata_delta *d);
 void kcoordinators_run(struct kcoordinators *rt); // ends a round
 
+// While commits are held, no coordinator of this broker decides one. The EndTxn requests wait
+// without an error, and their transactions do not time out. So the caller must bound the hold.
+void kcoordinators_hold_commits(struct kcoordinators *rt, bool holds);
+// Whether this partition of __transaction_state is loaded here.
+bool kcoordinators_has_txns(const struct kcoordinators *rt, int32_t partition);
+// Visits the transactions whose commit is decided or being written, and whose markers are not all
+// acknowledged. A group shows a transaction's offsets before its marker is acknowledged.
+void kcoordinators_visit_commits(const struct kcoordinators *rt,
+                                 void (*each)(void *ctx, struct slice transactional_id,
+                                              int64_t decided_ms),
+                                 void *ctx);
+
 // Whether operations have begun since kcoordinators_run(), which should not wait for the next turn.
 static inline bool kcoordinators_are_due(const struct kcoordinators *rt)
 {

@@ -19,7 +19,12 @@ static void check(const struct ktxn_coord *c, const struct ktxn_part *part, cons
     }
     bool marks = x->mark_id && !x->ending;
     must((x->write != NULL) + marks + (x->timer.place != 0) == 1);
-    must(!x->ending || (x->mark_id && x->timer.place && x->meta.state == KTXN_ONGOING));
+    bool is_held = x->ending && !x->mark_id;
+    bool commits = x->write ? x->write->next.state == KTXN_PREPARE_COMMIT
+                            : marks && x->meta.state == KTXN_PREPARE_COMMIT;
+    must(!x->ending || (x->timer.place && x->meta.state == KTXN_ONGOING));
+    must(!is_held || c->holds);
+    must(x->list == (is_held ? &c->held : commits ? &c->commits : NULL));
     must(!x->write || x->write->txn == x);
     must(!marks || ktxn_is_ending(x));
     must(x->meta.epoch >= 0 || x->write);

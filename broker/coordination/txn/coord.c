@@ -16,12 +16,28 @@ struct ktxn_coord *ktxn_new(const struct ktxn_settings *s)
     knames_init(&c->txns, rng_next(&rng));
     kframe_init(&c->frame, "__transaction_state", "transactions", rng_next(&rng));
     knames_init(&c->marks, rng_next(&rng));
+    TAILQ_INIT(&c->held);
+    TAILQ_INIT(&c->commits);
     return c;
 }
 
 struct ktxn_stats ktxn_stats(const struct ktxn_coord *c)
 {
     return (struct ktxn_stats){c->txns.n, c->bytes, {c->ended[0], c->ended[1]}};
+}
+
+bool ktxn_is_loaded(const struct ktxn_coord *c, int32_t partition)
+{
+    return partition >= 0 && kframe_state(&c->frame, partition) == KFRAME_LOADED;
+}
+
+void ktxn_visit_commits(const struct ktxn_coord *c,
+                        void (*each)(void *ctx, struct slice id, int64_t decided_ms), void *ctx)
+{
+    const struct ktxn *x;
+    TAILQ_FOREACH (x, &c->commits, list_link) {
+        each(ctx, x->id.name, x->write ? x->write->next.updated_ms : x->meta.updated_ms);
+    }
 }
 
 // ---- writes
@@ -151,6 +167,12 @@ static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
     case KCOORD_MARKED:
         ktxn_on_marked(c, ev->mark);
         break;
+    case KCOORD_HOLD:
+        c->holds = true;
+        break;
+    case KCOORD_RELEASE:
+        ktxn_release(c);
+        break;
     case KCOORD_LOAD:
         ktxn_load_begin(c, ev);
         break;
@@ -171,7 +193,7 @@ static void handle(struct ktxn_coord *c, const struct kcoord_event *ev)
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out)
 {
     kframe_begin_step(&c->frame, ev->now, ev->wall);
-    c->fresh_id = ev->type == KCOORD_REQUEST || ev->type == KCOORD_MARKED ? ev->fresh_id : -1;
+    c->fresh_id = ktxn_needs_fresh_id(ev->type) ? ev->fresh_id : -1;
     c->took_id = false;
     c->level = ev->txn_level;
     handle(c, ev);

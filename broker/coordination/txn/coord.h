@@ -73,6 +73,8 @@ struct ktxn_partitions {
     int32_t n;
 };
 
+TAILQ_HEAD(ktxn_list, ktxn);
+
 struct ktxn {
     struct kname id;        // first
     TAILQ_ENTRY(ktxn) link; // of its partition
@@ -84,9 +86,11 @@ struct ktxn {
     struct ktxn_write *write; // in flight, or NULL
     struct kname mark;        // in ktxn_coord.marks, while markers are being written
     uint64_t mark_id;         // 0 if no markers are being written
-    struct kwaiter *ending;   // an EndTxn for which those markers sync the offsets, or NULL
-    bool is_inherited;        // it has its producer id from a load
-    int32_t loaded_epoch;     // the leader epoch of the record that was loaded
+    struct kwaiter *ending;   // an EndTxn for which those markers sync the offsets, or a held one
+    struct ktxn_list *list;   // `held` or `commits` of the coordinator, or NULL
+    TAILQ_ENTRY(ktxn) list_link;
+    bool is_inherited;    // it has its producer id from a load
+    int32_t loaded_epoch; // the leader epoch of the record that was loaded
     struct ktimer timer;
 };
 
@@ -117,9 +121,12 @@ struct ktxn_coord {
     struct kframe frame; // first
     struct ktxn_settings set;
     struct knames txns, marks;
-    struct ktxn_part *parts; // of __transaction_state
-    size_t bytes;            // of memory, for all ids
-    uint64_t ended[2];       // transactions of versions 1 and 2
+    struct ktxn_part *parts;  // of __transaction_state
+    size_t bytes;             // of memory, for all ids
+    uint64_t ended[2];        // transactions of versions 1 and 2
+    bool holds;               // between HOLD and RELEASE
+    struct ktxn_list held;    // their `ending` waits for the RELEASE
+    struct ktxn_list commits; // see ktxn_visit_commits()
     // Of this step.
     int64_t fresh_id;
     bool took_id;
@@ -139,6 +146,7 @@ int16_t ktxn_status(const struct ktxn_coord *c, struct slice id);
 struct ktxn *ktxn_find(const struct ktxn_coord *c, struct slice id);
 struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id);
 void ktxn_drop(struct ktxn_coord *c, struct ktxn *x);
+void ktxn_set_list(struct ktxn *x, struct ktxn_list *list);
 bool ktxn_is_ending(const struct ktxn *x); // PrepareCommit or PrepareAbort
 bool ktxn_is_busy(const struct ktxn *x);   // it is ending, or has a write in flight
 const char *ktxn_state_name(enum ktxn_state s);
@@ -193,6 +201,7 @@ void ktxn_continue_additions(struct ktxn_coord *c, struct ktxn *x, struct ktxn_a
 void ktxn_on_add_offsets(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_continue_end(struct ktxn_coord *c, struct kwaiter *t); // its offsets are synced
+void ktxn_release(struct ktxn_coord *c);
 void ktxn_on_describe(struct ktxn_coord *c, const struct kcoord_request *r);
 void ktxn_on_list(struct ktxn_coord *c, const struct kcoord_request *r);
 

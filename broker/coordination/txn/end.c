@@ -165,8 +165,13 @@ void ktxn_continue_end(struct ktxn_coord *c, struct kwaiter *t)
 {
     const struct kcoord_request *r = t->request;
     const struct end_txn_request *q = r->msg;
-    const struct ktxn *x = find_open(c, q);
+    struct ktxn *x = find_open(c, q);
     struct ktxn_write *w = NULL;
+    if (x && q->committed && c->holds) {
+        x->ending = t;
+        ktxn_set_list(x, &c->held);
+        return;
+    }
     if (x && q->committed && ktxn_may_lack_offsets(c, x)) {
         kframe_log(&c->frame, LOG_WARN,
                    "transaction %.*s has to abort, because a crash may have taken its offsets",
@@ -180,6 +185,17 @@ void ktxn_continue_end(struct ktxn_coord *c, struct kwaiter *t)
         t->errors[0] = end_in_epoch(c, q, &w);
     }
     ktxn_finish(c, t, w);
+}
+
+void ktxn_release(struct ktxn_coord *c)
+{
+    c->holds = false;
+    for (struct ktxn *x; (x = TAILQ_FIRST(&c->held));) {
+        struct kwaiter *t = x->ending;
+        x->ending = NULL;
+        ktxn_set_list(x, NULL);
+        ktxn_continue_end(c, t);
+    }
 }
 
 void ktxn_on_end(struct ktxn_coord *c, const struct kcoord_request *r)

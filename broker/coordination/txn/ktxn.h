@@ -16,6 +16,7 @@
 //                                 <- MARK for each transaction that was about to end
 //     UNLOAD ->                            it no longer is, and its MARKs are void
 //     TICK at the deadline ->              a transaction has taken too long, or an id has expired
+//     HOLD ... RELEASE ->                  between them, an EndTxn that would commit waits
 //
 // It serves InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn,
 // DescribeTransactions and ListTransactions in all versions of broker/wire/api.def.
@@ -60,10 +61,20 @@ struct ktxn_stats {
 
 struct ktxn_coord;
 
+static inline bool ktxn_needs_fresh_id(enum kcoord_event_type type)
+{
+    return type == KCOORD_REQUEST || type == KCOORD_MARKED || type == KCOORD_RELEASE;
+}
+
 struct ktxn_coord *ktxn_new(const struct ktxn_settings *s);
 void ktxn_free(struct ktxn_coord **c); // waiting requests get no response
 void ktxn_step(struct ktxn_coord *c, const struct kcoord_event *ev, struct kcoord_out *out);
 // A WRITE may wait for the ISR as long as its transaction may last.
 int32_t ktxn_write_timeout_ms(const struct ktxn_coord *c, uint64_t write);
 struct ktxn_stats ktxn_stats(const struct ktxn_coord *c);
+bool ktxn_is_loaded(const struct ktxn_coord *c, int32_t partition);
+// Visits the transactions whose commit is decided or being written, and whose markers are not all
+// acknowledged. The other ids cost nothing.
+void ktxn_visit_commits(const struct ktxn_coord *c,
+                        void (*each)(void *ctx, struct slice id, int64_t decided_ms), void *ctx);
 void ktxn_check(const struct ktxn_coord *c); // invariants, after every step in tests

@@ -74,6 +74,17 @@ struct ktxn *ktxn_add(struct ktxn_coord *c, struct slice id)
     return x;
 }
 
+void ktxn_set_list(struct ktxn *x, struct ktxn_list *list)
+{
+    if (x->list) {
+        TAILQ_REMOVE(x->list, x, list_link);
+    }
+    x->list = list;
+    if (list) {
+        TAILQ_INSERT_TAIL(list, x, list_link);
+    }
+}
+
 static void end_mark(struct ktxn_coord *c, struct ktxn *x)
 {
     if (x->mark_id) {
@@ -82,10 +93,11 @@ static void end_mark(struct ktxn_coord *c, struct ktxn *x)
     }
 }
 
-// An EndTxn that waits for its offsets is answered, and its producer retries.
+// An EndTxn that waits for its offsets or is held gets a response, and its producer retries.
 static void give_up_mark(struct ktxn_coord *c, struct ktxn *x, int16_t error)
 {
     end_mark(c, x);
+    ktxn_set_list(x, NULL);
     if (x->ending) {
         x->ending->errors[0] = error;
         kwaiter_end_if_done(&c->frame, x->ending);
@@ -172,6 +184,7 @@ struct ktxn_write *ktxn_store(struct ktxn_coord *c, struct ktxn *x,
     w->next.is_durable = ktxn_is_durable(c, x, next->state, &partitions);
     w->next.record = next->state == KTXN_DEAD ? SLICE_NULL : encode(c, next, &partitions);
     x->write = w;
+    ktxn_set_list(x, next->state == KTXN_PREPARE_COMMIT ? &c->commits : NULL);
     ktimers_clear(&c->frame.timers, &x->timer); // the end of the write sets the next one
 
     struct transaction_log_key k = {x->id.name};
@@ -296,6 +309,7 @@ void ktxn_advance(struct ktxn_coord *c, struct ktxn *x, bool failed)
         ktxn_drop(c, x);
         return;
     }
+    ktxn_set_list(x, x->meta.state == KTXN_PREPARE_COMMIT && !failed ? &c->commits : NULL);
     ktxn_partitions_read(c, x);
     c->bytes -= x->bytes;
     x->bytes = sizeof(*x) + x->id.name.n + x->meta.record.n +
@@ -314,6 +328,8 @@ void ktxn_on_timer(struct ktxn_coord *c, struct ktxn *x)
 {
     if (ktxn_is_ending(x)) { // the markers are written, but the final record has failed
         complete(c, x);
+    } else if (x->list == &c->held) { // its producer has asked for the commit in time
+        kframe_set_timer(&c->frame, &x->timer, RETRY_MS);
     } else if (x->meta.state == KTXN_ONGOING) {
         kframe_log(&c->frame, LOG_INFO,
                    "transaction %.*s was open for more than %d ms and is aborted",

@@ -109,7 +109,8 @@ static void on_partition_deleted(struct kremote *r, const struct ktopic *t, int3
     const struct kcluster_partition *p = &t->image->partitions[index];
     struct ktier_partition of = {.topic = t->image->name, .index = index};
     memcpy(of.topic_id, t->image->id, KTIER_ID);
-    bool may_have_objects = c->remote || c->remote_delete || (c->cleanup & KCLEANUP_COMPACT);
+    bool may_have_objects = r->set->remote_backup_ms >= 0 || // its settings may just have changed
+                            c->remote || c->remote_delete || (c->cleanup & KCLEANUP_COMPACT);
     bool has_id = !ktopic_id_is_null((const struct kmsg_uuid *)of.topic_id); // also if removed
     if (has_id && may_have_objects &&
         (kcluster_ids_have(p->replicas, p->replicas_n, r->meta->self.id) ||
@@ -202,6 +203,18 @@ void kreaper_purge(struct kremote *r, struct slice topic, const struct kmsg_uuid
     for (struct kreaping *x; r->bucket && (x = next_of_topic(r, topic_id, &at));) {
         if (slice_eq(x->of.topic, topic) && x->kept_until_ms > r->env->wall.ms) {
             x->is_purged = x->must_record = true;
+        }
+    }
+}
+
+void kreaper_visit_deleted(const struct kremote *r,
+                           void (*each)(void *ctx, const uint8_t topic_id[16]), void *ctx)
+{
+    size_t at = 0;
+    for (const struct kreaping *x;
+         r->bucket && (x = (struct kreaping *)knames_next(&r->reaper.table, &at));) {
+        if (x->must_record || x->is_recorded) {
+            each(ctx, x->of.topic_id);
         }
     }
 }

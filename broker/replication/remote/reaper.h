@@ -40,4 +40,8 @@ void kreaper_on_record(struct kremote *r, const struct ktier_record *removal);
 // Keeps the objects of a deleted topic until this time, if that could still be undeleted.
 void kreaper_hold(struct kremote *r, const struct kmsg_uuid *topic_id, int64_t until_ms);
 void kreaper_purge(struct kremote *r, struct slice topic, const struct kmsg_uuid *topic_id);
+// Visits the topics of whose deletion this broker has evidence, each at least once. One that was
+// undeleted may be among them for a while.
+void kreaper_visit_deleted(const struct kremote *r,
+                           void (*each)(void *ctx, const uint8_t topic_id[16]), void *ctx);
 void kreaper_run(struct kremote *r); // in each round

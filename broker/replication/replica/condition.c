@@ -213,7 +213,8 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->trust = ktrust_next(c->trust, KTRUST_CURED);
         begin_task(p, unmark, NULL);
     }
-    bool leads_with_backup = state->leader == p->rm->self && kreplica_has_backup(p);
+    bool is_in_bucket = kreplica_has_backup(p) || (p->topic->has_id && p->topic->conf.remote);
+    bool leads_with_backup = state->leader == p->rm->self && is_in_bucket;
     c->refill = krefill_next(c->refill, leads_with_backup ? KREFILL_LEADS : KREFILL_YIELDS);
     kloss_on_leader_and_isr(p, state);
     if ((c->is_blank || c->refill != KREFILL_NONE) && c->trust == KTRUST_WHOLE &&

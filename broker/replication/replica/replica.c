@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/metadata/rules.h"
+#include "broker/metadata/tier_rules.h"
 #include "broker/replication/replica/manager.h"
 
 static void act(struct kreplica *p, const struct kpart_action *a)
@@ -99,13 +100,17 @@ void kreplica_await_commit(struct kreplica *p, int64_t offset, struct kcommit_wa
 
 bool kreplicas_back_up(const struct ktopic_conf *conf)
 {
-    return conf->remote || conf->cleanup & KCLEANUP_COMPACT;
+    if (conf->remote_copy_off || conf->remote_backup == KTIER_BACKUP_OFF) {
+        return false;
+    }
+    return conf->remote_backup == KTIER_BACKUP_ON || conf->remote ||
+           conf->cleanup & KCLEANUP_COMPACT;
 }
 
 bool kreplica_has_backup(const struct kreplica *p)
 {
     const struct ktopic *t = p->topic;
-    return t->has_id && kreplicas_back_up(&t->conf) && !ktopic_name_is_internal(t->image->name);
+    return t->has_id && kreplicas_back_up(&t->conf);
 }
 
 // ---- roles

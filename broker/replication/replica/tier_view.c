@@ -38,3 +38,17 @@ struct ktier_view kreplica_tier_view(const struct kreplica *p)
                                .lag_ms = lags ? mono_diff_ms(p->rm->env->now, t->behind_since) : 0,
                                .trouble = trouble};
 }
+
+void kreplica_tier_last(const struct kreplica *p, int64_t floor, uint8_t id[16], int64_t *start)
+{
+    int64_t end;
+    const struct ktier_segment *s =
+        p->tier && p->tier->log.is_loaded && floor > 0
+            ? ktier_list_find(&p->tier->log.list, &p->epochs, floor - 1, &end)
+            : NULL;
+    memset(id, 0, KTIER_ID);
+    *start = s ? s->start : 0;
+    if (s) {
+        memcpy(id, s->id, KTIER_ID);
+    }
+}

@@ -19,3 +19,6 @@ struct ktier_view {
 };
 
 struct ktier_view kreplica_tier_view(const struct kreplica *p);
+// Finds the copied segment of this log's history that has the offset before `floor`. If there is
+// none, the id and the start are zero.
+void kreplica_tier_last(const struct kreplica *p, int64_t floor, uint8_t id[16], int64_t *start);

@@ -79,7 +79,7 @@ static bool is_overdue(struct plog *log, struct plog_segment *s, struct wall now
 }
 
 // How many segments may be compacted, or 0 if no compaction is due. *ratio is their dirty ratio.
-static size_t count_sources(struct plog *log, struct wall now, double *ratio)
+static size_t count_sources(struct plog *log, int64_t limit, struct wall now, double *ratio)
 {
     *ratio = 0;
     if (log->failed || log->unindexed_aborts.n || !log->conf.cleanup_compact || log->is_repaired ||
@@ -87,7 +87,7 @@ static size_t count_sources(struct plog *log, struct wall now, double *ratio)
         return 0;
     }
     int64_t dirty_from = log->entry->offsets[PLOG_FIRST_DIRTY];
-    int64_t limit = log->high_watermark;
+    limit = log->high_watermark < limit ? log->high_watermark : limit;
     int64_t open = plog_producers_open_txn(&log->producers);
     limit = open >= 0 && open < limit ? open : limit;
     limit = log->recovery_point < limit ? log->recovery_point : limit;
@@ -107,10 +107,10 @@ static size_t count_sources(struct plog *log, struct wall now, double *ratio)
     return dirty && (overdue || *ratio > log->conf.min_cleanable_dirty_ratio) ? n : 0;
 }
 
-double plog_dirty_ratio(struct plog *log, struct wall now, bool *is_due)
+double plog_dirty_ratio(struct plog *log, int64_t limit, struct wall now, bool *is_due)
 {
     double ratio;
-    *is_due = count_sources(log, now, &ratio) > 0;
+    *is_due = count_sources(log, limit, now, &ratio) > 0;
     return ratio;
 }
 
@@ -136,10 +136,10 @@ static struct plog_compaction *new_compaction(struct plog *log, size_t first, si
     return c;
 }
 
-struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
+struct plog_compaction *plog_compact_begin(struct plog *log, int64_t limit, struct wall now)
 {
     double ratio;
-    size_t n = count_sources(log, now, &ratio);
+    size_t n = count_sources(log, limit, now, &ratio);
     if (n == 0) {
         return NULL;
     }
@@ -158,6 +158,11 @@ struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now)
             (struct plog_filter_producer){p->id, last_offset, p->epoch};
     }
     return c;
+}
+
+int64_t plog_compact_reach(const struct plog_compaction *c)
+{
+    return c->n ? c->sources[c->n - 1].end : 0;
 }
 
 // ---- reading the sources

@@ -10,9 +10,12 @@
 struct plog_compaction;
 
 // The share of the compactable bytes that is not compacted yet; 0 if the last compaction failed a
-// short time ago. *is_due: by min.cleanable.dirty.ratio and the two lags. [cache]
-double plog_dirty_ratio(struct plog *log, struct wall now, bool *is_due);
-struct plog_compaction *plog_compact_begin(struct plog *log, struct wall now); // NULL: none is due
+// short time ago. *is_due: by min.cleanable.dirty.ratio and the two lags. Only segments that end at
+// `limit` or below count. [cache]
+double plog_dirty_ratio(struct plog *log, int64_t limit, struct wall now, bool *is_due);
+// Returns NULL if none is due.
+struct plog_compaction *plog_compact_begin(struct plog *log, int64_t limit, struct wall now);
+int64_t plog_compact_reach(const struct plog_compaction *c); // it uses the records below [memory]
 // Does a part of the work, which ends when this many bytes were read. False: all is done, or it has
 // failed. [disk]
 bool plog_compact_run(struct plog_compaction *c, size_t bytes);

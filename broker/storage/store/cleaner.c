@@ -18,12 +18,15 @@ enum { PART_BYTES = 16 * 1024 * 1024 }; // read at a time: closing the log waits
 static void measure(struct kstore *s, struct kstore_task *t)
 {
     (void)s;
-    t->work->dirt.ratio = plog_dirty_ratio(t->work->log->plog, t->now, &t->work->dirt.is_due);
+    const struct kstore_log *l = t->work->log;
+    t->work->dirt.ratio =
+        plog_dirty_ratio(l->plog, l->queue->compaction_limit, t->now, &t->work->dirt.is_due);
 }
 
 static void begin(struct kstore *s, struct kstore_task *t)
 {
-    s->cleaner.compaction = plog_compact_begin(t->work->log->plog, t->now);
+    const struct kstore_log *l = t->work->log;
+    s->cleaner.compaction = plog_compact_begin(l->plog, l->queue->compaction_limit, t->now);
 }
 
 static void run_part(struct env_job *job)
@@ -47,12 +50,23 @@ static void end(struct kstore *s, struct kstore_task *t)
 // ---- on the loop
 
 static void choose_log(struct kstore *s);
+static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct kstore_task *t));
+
+void kstore_limit_compaction(struct kstore_log *l, int64_t offset)
+{
+    if (l->queue) {
+        l->queue->compaction_limit = offset;
+    }
+}
 
 static void on_task(struct kstore_task *t)
 {
     struct kstore *s = t->owner;
     struct kcleaner *c = &s->cleaner;
-    if (c->compaction) {
+    if (t->run == begin && c->compaction &&
+        plog_compact_reach(c->compaction) > c->work.log->queue->compaction_limit) {
+        put_task(s, end); // the limit was set while the job ran
+    } else if (c->compaction) {
         c->has_compacted = true;
         kstore_put_on_lane(s, ENV_LANE_BACKGROUND, &c->job);
     } else {

@@ -84,6 +84,7 @@ struct kqueue {
     struct kmove *move;        // to another directory, or NULL
     double dirty_ratio;        // when the cleaner last looked
     bool needs_compaction;     // then, and it has not begun since
+    _Atomic int64_t compaction_limit; // jobs read it, too
 
     // Only for the job that has the log.
     int64_t flush_messages;

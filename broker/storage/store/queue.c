@@ -51,7 +51,8 @@ struct kqueue *kqueue_of(struct kstore *s, struct kstore_log *l)
 {
     if (!l->queue) {
         struct kqueue *q = l->queue = mem_alloc(sizeof(*q));
-        *q = (struct kqueue){.store = s, .log = l, .high_watermark = -1};
+        *q = (struct kqueue){
+            .store = s, .log = l, .high_watermark = -1, .compaction_limit = INT64_MAX};
         STAILQ_INIT(&q->reads);
         STAILQ_INIT(&q->ordered);
         STAILQ_INIT(&q->written);

@@ -72,6 +72,9 @@ void kstore_put(struct kstore *s, struct kstore_task *task);
 // The same for a READ. False: the cache has served it at once, and calls no function of the task.
 bool kstore_read(struct kstore *s, struct kstore_task *task);
 void kstore_set_high_watermark(struct kstore_log *l, int64_t offset);
+// A compaction that begins from now on uses no record at or above this offset to remove anything.
+// INT64_MAX lifts the limit, and so does closing the log.
+void kstore_limit_compaction(struct kstore_log *l, int64_t offset);
 bool kstore_is_open(const struct kstore_log *l); // and no task is about to close it
 // An open log stays open between these two calls. Its user ends soon once kstore_wants_log().
 void kstore_retain(struct kstore_log *l);

@@ -57,7 +57,7 @@ static void compact(struct run *r)
         return;
     }
     r->durable = r->end;
-    struct plog_compaction *c = plog_compact_begin(r->k.log, r->k.now);
+    struct plog_compaction *c = plog_compact_begin(r->k.log, INT64_MAX, r->k.now);
     if (c) {
         for (uint64_t n = rng_below(&r->rng, 20); n > 0; n--) {
             put(r);

@@ -31,7 +31,7 @@ static struct plog_compaction *begin(struct pkit *k)
 {
     plog_set_high_watermark(k->log, plog_state(k->log).end);
     assert_int_equal(plog_flush(k->log), ERR_OK);
-    return plog_compact_begin(k->log, k->now);
+    return plog_compact_begin(k->log, INT64_MAX, k->now);
 }
 
 static void compact(struct pkit *k)
@@ -226,7 +226,7 @@ static void test_the_disk_need_not_hold_the_log_twice(void **state)
     }
     assert_int_equal(plog_compact_end(&c), ERR_OK);
     bool is_due;
-    (void)plog_dirty_ratio(k.log, k.now, &is_due);
+    (void)plog_dirty_ratio(k.log, INT64_MAX, k.now, &is_due);
     assert_false(is_due);
     assert_false(crashdisk_refused(k.f->disk));
     pkit_fini(&k);

@@ -43,7 +43,7 @@ static bool compact(struct pkit *k)
 {
     plog_set_high_watermark(k->log, plog_state(k->log).end);
     assert_int_equal(plog_flush(k->log), ERR_OK);
-    struct plog_compaction *c = plog_compact_begin(k->log, k->now);
+    struct plog_compaction *c = plog_compact_begin(k->log, INT64_MAX, k->now);
     if (!c) {
         return false;
     }
@@ -101,7 +101,7 @@ static void test_a_compaction_removes_nothing_after_the_policy_has_changed(void 
     roll(&k);
     plog_set_high_watermark(k.log, plog_state(k.log).end);
     assert_int_equal(plog_flush(k.log), ERR_OK);
-    struct plog_compaction *c = plog_compact_begin(k.log, k.now);
+    struct plog_compaction *c = plog_compact_begin(k.log, INT64_MAX, k.now);
     while (plog_compact_run(c, 300)) {
     }
     k.conf.cleanup_compact = false;
@@ -292,7 +292,7 @@ static void test_a_log_that_is_cut_meanwhile(void **state)
     roll(&k);
     plog_set_high_watermark(k.log, plog_state(k.log).end);
     assert_int_equal(plog_flush(k.log), ERR_OK);
-    struct plog_compaction *c = plog_compact_begin(k.log, k.now);
+    struct plog_compaction *c = plog_compact_begin(k.log, INT64_MAX, k.now);
     while (plog_compact_run(c, 300)) {
     }
     assert_int_equal(plog_truncate(k.log, 2), ERR_OK);

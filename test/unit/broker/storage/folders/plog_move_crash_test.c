@@ -139,7 +139,7 @@ static void truncate_and_append(void)
 
 static void compact_and_trim(void)
 {
-    struct plog_compaction *c = plog_compact_begin(w.k.log, w.k.now);
+    struct plog_compaction *c = plog_compact_begin(w.k.log, INT64_MAX, w.k.now);
     assert_non_null(c);
     assert_false(plog_compact_run(c, SIZE_MAX));
     assert_int_equal(plog_compact_end(&c), ERR_OK);
