@@ -14,25 +14,41 @@
 enum { KSAVED_CLUSTER = -1 };
 enum {
     KSAVED_BYTES_MAX = 60 << 20, // of an object, which has to fit into a response
-    KSAVED_PARTITIONS_MAX = 1 << 20
+    KSAVED_PARTITIONS_MAX = 1 << 20,
+    // The id of a copy begins with so many bytes that follow from its source, name and point.
+    KSAVED_COPY_ID_BYTES = 8
 };
 
 // What a RestoreCluster request does. Each step may be repeated. Those with `is_done` are repeated
 // until the response has it.
+//
+// The backup is the restore `point`. Without one it is the newest complete point of `generation`,
+// or else what an earlier release has saved for that generation. Where a point has a gap, the
+// objects of such a release count too, unless they are later than `until_ms`; 0 is no limit. With
+// `is_read_only` the prefix may be another's, and no step writes there.
 enum ksaved_step {
-    KSAVED_LOOK, // returns `owner`
+    // Returns `owner`. `choice.point` and `until_ms` are those of a restore that has not ended.
+    KSAVED_LOOK,
     KSAVED_LIST, // returns `generations`, the newest first
-    // Returns the `object` of a `generation` as `content`. A saved_cluster has no values of
-    // entities, and only those `defaults` that differ from this broker's.
+    // Returns the `object` of the backup as `content`. A saved_cluster has no values of entities,
+    // and only those `defaults` that differ from this broker's.
     KSAVED_READ,
     // Claims the prefix if it is still `owner`'s, with `generation` as the source and with
     // `is_restoring`.
     KSAVED_TAKE,
-    KSAVED_AWAIT,    // `is_done`: this broker may write under the prefix
-    KSAVED_SETTINGS, // adds what the cluster lacks of the entities, except for ACLs; `is_done`
-    // The same for ACLs. Without `is_restoring` it first notes in the claim that the restore has
-    // ended, because the ACLs may deny the client its next request.
+    KSAVED_AWAIT, // `is_done`: this broker may write under the prefix
+    // Adds what the cluster lacks of the entities, except for ACLs, and notes the point; `is_done`
+    KSAVED_SETTINGS,
+    // The same for ACLs. Without `is_restoring` it also notes that the restore has ended, because
+    // the ACLs may deny the client its next request.
     KSAVED_ACLS,
+
+    // The rest needs a broker that `knows_points`.
+    // Returns the `choice` of the `point`, or else of the newest point of `generation` (zero: any)
+    // up to `until_ms` and `round` (-1: any). Unless it `takes_incomplete`, the bucket has all of
+    // its objects, or those of the `topics`.
+    KSAVED_CHOOSE,
+    KSAVED_POINTS, // returns all `points`, the oldest first, and `choice.dropped` of the newest
     KSAVED_STEPS
 };
 

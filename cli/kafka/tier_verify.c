@@ -22,6 +22,7 @@ struct check {
 
 struct run {
     struct kshell *k;
+    struct mono began;
     struct subject *subjects;
     int32_t subjects_n;
     int32_t next, next_partition;
@@ -47,9 +48,11 @@ static void begin_next(struct run *r, struct check *c)
     if (r->next == r->subjects_n) {
         return;
     }
+    int64_t age_ms = mono_diff_ms(r->k->env->now, r->began);
     c->of = &r->subjects[r->next];
     c->request =
-        (struct verify_tier_request){c->of->name, r->next_partition++, kshell_has(r->k, "read")};
+        (struct verify_tier_request){c->of->name, r->next_partition++, kshell_has(r->k, "read"),
+                                     age_ms < INT32_MAX ? (int32_t)age_ms : INT32_MAX};
     struct kto to = c->of->name.p ? kto_leader(c->of->name, c->request.partition) : kto_any();
     c->call = ktask_send(kshell_task(r->k, &c->task), to, KAPI_verify_tier, &c->request);
     c->call->retry_ms = r->k->timeout_ms;
@@ -225,8 +228,10 @@ int kcmd_tier_verify(struct kshell *k)
     op.names = kshell_names(k, 0, &op.names_n);
     kmanage_topics_begin(kshell_task(k, &op.task));
     int code = kshell_wait(k, &op.task);
-    struct run r = {
-        .k = k, .subjects = arena_zalloc(&k->mem, ((size_t)op.topics_n + 1) * sizeof(*r.subjects))};
+    struct run r = {.k = k,
+                    .began = k->env->now,
+                    .subjects =
+                        arena_zalloc(&k->mem, ((size_t)op.topics_n + 1) * sizeof(*r.subjects))};
     if (!op.names_n) {
         r.subjects[r.subjects_n++] = (struct subject){.partitions = 1};
     }

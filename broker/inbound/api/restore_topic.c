@@ -27,6 +27,9 @@ static bool check(const struct khandlers *h, struct krequest *r, struct restore_
                "The name is not valid, or is that of an internal topic.");
     } else if (ktopic_id_is_null(&q->topic_id) || !khandlers_have_topic_ids(h)) {
         refuse(r, to, KERR_INVALID_REQUEST, "Only topics with ids can be restored.");
+    } else if ((q->point.n && !kpoint_name_parse(q->point, &(struct kpoint_name){0})) ||
+               (q->source_topic.n && !ktopic_name_is_valid(q->source_topic))) {
+        refuse(r, to, KERR_INVALID_REQUEST, "The restore point or the source is not valid.");
     } else if (ktopics_get(all, q->topic) || ktopics_get_colliding(all, q->topic) ||
                ktopics_get_id(all, &q->topic_id) || krestores_have_name(h->restores, q->topic)) {
         refuse(r, to, KERR_TOPIC_ALREADY_EXISTS, "A topic already has this name or id.");
@@ -80,9 +83,11 @@ static void begin(struct khandlers *h, struct krequest *r, struct restore_topic_
     struct kcluster_change *c = kchange_message(h->admin, KCLUSTER_ADOPT, q->topic);
     struct buf why = {0};
     memcpy(c->topic.id, q->topic_id.bytes, sizeof(c->topic.id));
+    struct kchoice_wish wish = {.has_name = q->point.n, .is_complete = !q->point.n};
+    (void)kpoint_name_parse(q->point, &wish.name);
     if (take_settings(h, q, c, &why)) {
         (void)kplacement_assign(h->admin, c, q->partitions, q->replication_factor);
-        krestores_add(h->restores, c, q->accepts_holes);
+        krestores_add(h->restores, c, q, &wish);
         kaudit_change(r, KEVENT_topic_restored, "topic", q->topic,
                       "begins to restore topic %s (id %s) from the bucket",
                       kaudit_text(r, q->topic), kaudit_topic_id(r, q->topic_id.bytes));
@@ -118,15 +123,21 @@ static void describe(struct krequest *r, const struct krestore *restore,
 static bool is_outdated(const struct khandlers *h, const struct krestore *restore,
                         const struct restore_topic_request *q)
 {
-    return restore->has_ended && (restore->error ? q->accepts_holes != restore->target.accepts_holes
-                                                 : !ktopics_get_id(&h->meta->topics, &q->topic_id));
+    const struct kbackup_target *t = &restore->target;
+    struct kpoint_name name = {0};
+    (void)kpoint_name_parse(q->point, &name);
+    bool differs = q->accepts_holes != t->accepts_holes || name.round != t->wish.name.round;
+    return restore->has_ended &&
+           (restore->error
+                ? differs
+                : !ktopics_get_id(&h->meta->topics, (const struct kmsg_uuid *)t->of.topic_id));
 }
 
 void kserve_restore_topic(struct khandlers *h, struct krequest *r)
 {
     const struct restore_topic_request *q = r->msg;
     struct restore_topic_response *to = krequest_make(r, &kmsg_restore_topic_response, 1);
-    struct krestore *restore = krestores_get(h->restores, q->topic_id.bytes);
+    struct krestore *restore = krestores_get(h->restores, q);
     if (restore && is_outdated(h, restore, q)) {
         krestore_take(restore);
         restore = NULL;

@@ -15,6 +15,7 @@ struct kbackups {
     const struct kmetadata *meta;
     struct kreplicas *replicas;
     struct kremote *remote;
+    LIST_HEAD(, kshelf_book) books; // see shelf.h
 
     LIST_HEAD(, kbackup) all;
     TAILQ_HEAD(, kbackup) waiting; // for a slot

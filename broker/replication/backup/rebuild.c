@@ -2,9 +2,10 @@
 //
 // One operation is in flight at a time, and proceed() begins the next:
 //
-//   SURVEY -> OPEN -> BEGIN -> FETCH <-> APPEND -> END -> CLOSE -> LIST
-//              ^  '-> SET_ASIDE  '-> UNDO, after a piece that is damaged or missing
+//   BORROW -> SURVEY -> OPEN -> BEGIN -> FETCH <-> APPEND -> END -> CLOSE -> LIST
+//                        ^  '-> SET_ASIDE  '-> UNDO, after an object that is damaged or missing
 //
+// FETCH reads the pieces. For a copy of a topic it first reads the segments, and nothing is listed.
 // The log of a replica is open already, and stays so.
 //
 // The high watermark stays low until END, so that retention and compaction leave the log alone.
@@ -15,7 +16,7 @@
 
 #include "base/crc32c.h"
 #include "broker/config/remote.h"
-#include "broker/replication/backup/survey.h"
+#include "broker/replication/remote/walk.h"
 #include "broker/storage/log/remove.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/tier/manifest.h"
@@ -29,7 +30,7 @@ enum {
     EPOCH_MAX = INT32_MAX / 8 * 7 // leaves room for the epochs of the restored topic
 };
 
-enum step { SURVEY, OPEN, SET_ASIDE, BEGIN, FETCH, APPEND, UNDO, END, CLOSE, LIST };
+enum step { BORROW, SURVEY, OPEN, SET_ASIDE, BEGIN, FETCH, APPEND, UNDO, END, CLOSE, LIST };
 
 struct kbackup_progress {
     struct ktransfer transfer;
@@ -37,18 +38,30 @@ struct kbackup_progress {
     struct kwork work;
     struct kfeed_write write;
     struct ktimer pause;
+    struct kshelf_loan loan;
     enum step step;
-    enum { BY_TRANSFER, BY_TASK, BY_WRITE, BY_PAUSE } waits;
+    enum { BY_TRANSFER, BY_TASK, BY_WRITE, BY_PAUSE, BY_LOAN } waits;
     int attempts;
     bool is_discarded;
 
     struct kbackup_survey survey;
     uint32_t chunk_bytes; // of one read; its buffer may grow to twice that
+    int64_t from;         // the log takes no batch below this offset from the pieces
     size_t piece;         // the one that is being fetched
     uint32_t at, crc;     // of its bytes so far
     int64_t end_before;   // of the log, without that piece
     struct buf bytes;     // that are not appended yet
     size_t listed, lists; // segments that are in the list, and that the write in flight adds
+
+    // For a copy.
+    bool downloads;
+    int64_t next;                        // the segments have been fetched below this offset
+    const struct ktier_segment *segment; // that is being fetched, or NULL
+    int64_t reach;                       // up to there
+    struct arena segment_mem;
+    struct ktier_manifest manifest;
+    struct kremote_walk walk; // if it has a call
+    uint64_t position;        // of the next batch in the segment
 };
 
 static void proceed(struct kbackup_rebuild *r, enum step step);
@@ -67,6 +80,13 @@ static const char *piece_name(const struct kbackup_progress *g, struct arena *me
 {
     const struct kbackup_survey *s = &g->survey;
     char name[KBACKUP_NAME_MAX];
+    if (g->segment) {
+        struct ktier_record record = kremote_record_of(&s->of, g->segment, mem);
+        return ktier_segment_name(mem, s->prefix, &record);
+    }
+    if (piece_of(g)->is_packed) {
+        return kpoint_pack_fmt(mem, s->prefix, piece_of(g)->round, (int64_t)piece_of(g)->nonce);
+    }
     kbackup_piece_fmt(piece_of(g), name);
     return arena_fmt(mem, "%s%s",
                      ktier_backup_folder_name(mem, s->prefix, s->of.topic_id, s->of.index), name);
@@ -74,16 +94,51 @@ static const char *piece_name(const struct kbackup_progress *g, struct arena *me
 
 // ---- in transfers and jobs
 
-static enum err run_transfer(struct ktransfer *t)
+static void end_walk(struct kbackup_progress *g)
 {
-    struct kbackup_progress *g = ((struct kbackup_rebuild *)t->owner)->progress;
-    if (g->step == SURVEY) {
-        return kbackup_survey_run(&g->survey, &t->call);
+    kremote_walk_fini(&g->walk);
+    g->walk = (struct kremote_walk){0};
+    arena_reset(&g->segment_mem);
+}
+
+static enum err begin_walk(struct kbackup_progress *g, struct kbucket_call *c)
+{
+    const char *name = piece_name(g, &g->segment_mem);
+    enum err e = kobjects_get_manifest(c, name, &g->segment_mem, &g->manifest);
+    if (!e) {
+        kremote_walk_init(&g->walk, c, name, &g->manifest, g->position);
     }
+    return e;
+}
+
+static enum err fetch_batches(struct kbackup_progress *g, struct kbucket_call *c)
+{
+    enum err e = g->walk.call ? ERR_OK : begin_walk(g, c);
+    while (!e && g->next < g->reach && g->bytes.n < g->chunk_bytes / 2) {
+        struct kbatch b;
+        if (!kremote_walk_has_more(&g->walk)) {
+            g->next = g->reach;
+        } else if (!(e = kremote_walk_next(&g->walk, &b))) {
+            int64_t end = kbatch_last_offset(&b) + 1;
+            g->position += b.bytes.n;
+            if (end > g->next && end <= g->reach) {
+                buf_put_slice(&g->bytes, b.bytes);
+            }
+            g->next = end > g->reach ? g->reach : end > g->next ? end : g->next;
+        }
+    }
+    if (e) {
+        end_walk(g);
+    }
+    return e;
+}
+
+static enum err fetch_bytes(struct kbackup_progress *g, struct kbucket_call *c)
+{
     struct arena mem = {0};
     uint32_t left = piece_of(g)->size - g->at, n = left < g->chunk_bytes ? left : g->chunk_bytes;
     uint8_t *p = buf_reserve(&g->bytes, n);
-    enum err e = kbucket_get_range(&t->call, piece_name(g, &mem), g->at, p, n);
+    enum err e = kbucket_get_range(c, piece_name(g, &mem), (uint64_t)piece_of(g)->at + g->at, p, n);
     if (e) {
         g->bytes.n -= n;
     } else {
@@ -92,6 +147,14 @@ static enum err run_transfer(struct ktransfer *t)
     }
     arena_fini(&mem);
     return e;
+}
+
+static enum err run_transfer(struct ktransfer *t)
+{
+    struct kbackup_progress *g = ((struct kbackup_rebuild *)t->owner)->progress;
+    return g->step == SURVEY ? kbackup_survey_run(&g->survey, &t->call)
+           : g->segment      ? fetch_batches(g, &t->call)
+                             : fetch_bytes(g, &t->call);
 }
 
 static int16_t error_of(enum err e)
@@ -119,7 +182,7 @@ static enum err begin_log(const struct kbackup_rebuild *r)
     struct kremoval x = removal_of(r, KREMOVAL_REFILLED, s->start);
     x.bound = end_of(s);
     x.epoch = plog_epochs_at(&s->epochs, x.bound - 1);
-    if (s->start < s->copied_end) {
+    if (s->start < s->copied_end && !r->progress->downloads) {
         return plog_continue_at(log, &x, s->copied_end, &s->epochs, buf_slice(&s->producers));
     }
     return s->start || plog_state(log).end ? plog_remove(log, &x) : ERR_OK;
@@ -131,26 +194,36 @@ static enum err undo_piece(const struct kbackup_rebuild *r)
     return plog_remove(r->log->plog, &x);
 }
 
-// The first piece may have batches that are deleted, or are in tiered segments.
-static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall now)
+// Finds the whole batches that the log needs. The first piece may have some that are deleted, or
+// are in tiered segments. False: the piece is damaged.
+static bool check_piece(const struct kbackup_progress *g, struct slice *wanted, size_t *used)
 {
     const struct kbackup_piece *p = piece_of(g);
-    struct slice in = buf_slice(&g->bytes), wanted = in;
+    struct slice in = *wanted;
     struct kbatch b;
     enum err e;
     while (!(e = kbatch_next(&in, &b))) {
         if (kbatch_last_offset(&b) >= p->end || b.leader_epoch > p->epoch) {
-            return KERR_CORRUPT_MESSAGE;
+            return false;
         }
-        wanted = kbatch_last_offset(&b) < g->survey.copied_end ? in : wanted;
+        *wanted = kbatch_last_offset(&b) < g->from ? in : *wanted;
     }
-    if (e != ERR_CUT || (g->at == p->size && (in.n || g->crc != p->crc))) {
+    wanted->n -= in.n;
+    *used -= in.n;
+    return e == ERR_CUT && (g->at < p->size || (!in.n && g->crc == p->crc));
+}
+
+static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall now)
+{
+    struct slice wanted = buf_slice(&g->bytes);
+    size_t used = wanted.n;
+    if (!g->segment && !check_piece(g, &wanted, &used)) {
         return KERR_CORRUPT_MESSAGE;
     }
     struct plog_appended out;
     struct plog_origin from = {.start = g->survey.start, .may_forget = true};
-    plog_append_copied(log, slice_head(wanted, wanted.n - in.n), from, now, &out);
-    buf_consume(&g->bytes, g->bytes.n - in.n);
+    plog_append_copied(log, wanted, from, now, &out);
+    buf_consume(&g->bytes, used);
     return out.error;
 }
 
@@ -203,6 +276,9 @@ static void finish(struct kbackup_rebuild *r, int16_t error, const char *why)
               : g->survey.missing.n ? arena_copy(mem, buf_slice(&g->survey.missing))
                                     : SLICE_NULL;
     kbackup_survey_fini(&g->survey);
+    kshelf_return(&g->loan);
+    end_walk(g);
+    arena_fini(&g->segment_mem);
     buf_fini(&g->bytes);
     mem_free(g);
     r->progress = NULL;
@@ -237,30 +313,54 @@ static void retry(struct kbackup_rebuild *r, const char *why)
 
 // ---- the pieces
 
+// Begins with the next segment of a copy, or else with the first needed piece from this one on.
 static void fetch_from(struct kbackup_rebuild *r, size_t piece)
 {
     struct kbackup_progress *g = r->progress;
-    size_t n = g->survey.state.pieces.n;
-    for (g->piece = piece; g->piece < n && piece_of(g)->end <= g->survey.copied_end;) {
+    const struct kbackup_survey *s = &g->survey;
+    size_t n = s->state.pieces.n;
+    end_walk(g);
+    g->segment = NULL;
+    if (g->downloads && g->next < s->copied_end) {
+        g->segment = ktier_list_find(&s->list, &s->epochs, g->next, &g->reach);
+        must(g->segment);
+        g->reach = g->reach < s->copied_end ? g->reach : s->copied_end;
+    }
+    for (g->piece = piece; g->piece < n && (piece_of(g)->end <= g->from || !piece_of(g)->size);) {
         g->piece++;
     }
-    g->at = g->crc = 0;
+    g->position = g->at = g->crc = 0;
     g->end_before = r->end;
     buf_clear(&g->bytes);
-    proceed(r, g->piece < n ? FETCH : END);
+    proceed(r, g->segment || g->piece < n ? FETCH : END);
+}
+
+static void fetch_on(struct kbackup_rebuild *r)
+{
+    const struct kbackup_progress *g = r->progress;
+    if (g->segment ? g->next < g->reach : g->at < piece_of(g)->size) {
+        proceed(r, FETCH);
+    } else {
+        fetch_from(r, g->segment ? 0 : g->piece + 1);
+    }
 }
 
 // Only a compacted log can have a gap.
+static bool skips_losses(const struct kbackup_rebuild *r)
+{
+    return r->target->conf.cleanup_compact && !r->progress->segment;
+}
+
 static void lose_piece(struct kbackup_rebuild *r, const char *fault)
 {
     struct kbackup_progress *g = r->progress;
-    const struct kbackup_piece *p = piece_of(g);
-    int64_t end = r->target->conf.cleanup_compact ? p->end : g->survey.state.end;
+    int64_t start = g->segment ? g->segment->start : piece_of(g)->start;
+    int64_t end = skips_losses(r) ? piece_of(g)->end : end_of(&g->survey);
     struct arena mem = {0};
     kbackup_survey_miss(&g->survey, arena_fmt(&mem,
                                               "The offsets %" PRId64 " to %" PRId64
                                               " are lost, because the object %s is %s",
-                                              p->start > g->end_before ? p->start : g->end_before,
+                                              start > g->end_before ? start : g->end_before,
                                               end - 1, piece_name(g, &mem), fault));
     arena_fini(&mem);
     if (r->target->accepts_holes) {
@@ -270,28 +370,105 @@ static void lose_piece(struct kbackup_rebuild *r, const char *fault)
     }
 }
 
-// Objects of a later epoch than the replica's show that the metadata are old ones.
-static bool has_more_than(const struct kbackup_survey *s, const struct kreplica *p)
+// ---- what to build
+
+static bool is_own_point(const struct kbackup_rebuild *r, const struct backup_point *point)
 {
+    struct kprefix_claim own;
+    return kowner_own_claim(remote_of(r), &own) &&
+           memcmp(own.id, &point->generation, KTIER_ID) == 0;
+}
+
+// Objects of a later epoch than the replica's show that the metadata are old ones. The point of a
+// former owner may have what a restore to an earlier time has left out.
+static bool has_more_than(const struct kbackup_rebuild *r, const struct kreplica *p)
+{
+    const struct kbackup_survey *s = &r->progress->survey;
     int64_t end = end_of(s), own_end = p->log.state.end;
-    return s->last_epoch <= p->core.epoch && end > own_end &&
+    return (s->is_of_point ? s->state.leader_epoch : s->last_epoch) <= p->core.epoch &&
+           end > own_end && (!own_end || !s->is_of_point || is_own_point(r, s->point)) &&
            plog_epochs_at(&s->epochs, end - 1) >= plog_epochs_at(&p->epochs, own_end - 1);
+}
+
+// Whether the pieces go on where the replica's log ends. A piece that compaction has thinned may
+// lack the tombstone for one of its records.
+static bool continues(const struct kbackup_survey *s, const struct kreplica *p)
+{
+    int64_t own_end = p->log.state.end;
+    int32_t epoch = plog_epochs_at(&p->epochs, own_end - 1);
+    bool does = own_end > p->log.state.start && own_end >= s->copied_end && epoch >= 0 &&
+                epoch == plog_epochs_at(&s->epochs, own_end - 1);
+    for (size_t i = 0; i < s->state.pieces.n && does; i++) {
+        does = s->state.pieces.v[i].end <= own_end || !s->state.pieces.v[i].is_sparse;
+    }
+    return does;
+}
+
+static void refill(struct kbackup_rebuild *r)
+{
+    struct kbackup_progress *g = r->progress;
+    r->last_epoch = r->replica->core.epoch;
+    if (r->only_lists || !has_more_than(r, r->replica)) {
+        proceed(r, LIST);
+    } else if (continues(&g->survey, r->replica)) {
+        g->from = r->kept_end = r->end = r->replica->log.state.end;
+        fetch_from(r, 0);
+    } else {
+        proceed(r, BEGIN);
+    }
 }
 
 static void on_surveyed(struct kbackup_rebuild *r)
 {
-    const struct kbackup_survey *s = &r->progress->survey;
+    struct kbackup_progress *g = r->progress;
+    const struct kbackup_survey *s = &g->survey;
     r->backup_ms = s->state.writes ? s->state.time_ms : -1;
+    g->from = s->copied_end;
+    g->next = s->start;
     if (s->last_epoch >= EPOCH_MAX) {
         finish(r, KERR_CORRUPT_MESSAGE, "An object has a leader epoch that is too high");
     } else if (s->has_hole && !r->target->accepts_holes) {
         finish(r, KERR_CORRUPT_MESSAGE, NULL);
     } else if (r->replica) {
-        r->last_epoch = r->replica->core.epoch;
-        proceed(r, !r->only_lists && has_more_than(s, r->replica) ? BEGIN : LIST);
+        refill(r);
     } else {
         r->last_epoch = s->last_epoch + 1;
         proceed(r, s->copied_end || s->state.pieces.n ? OPEN : LIST);
+    }
+}
+
+static void on_borrowed(struct kshelf_loan *l)
+{
+    struct kbackup_rebuild *r = l->owner;
+    struct kbackup_progress *g = r->progress;
+    if (l->err == ERR_IO) {
+        retry(r, l->why);
+    } else if (l->err) {
+        finish(r, KERR_KAFKA_STORAGE_ERROR, l->why);
+    } else {
+        if (l->choice->skipped) {
+            kbackup_survey_miss(&g->survey, l->choice->flaw);
+            g->survey.has_hole = !l->choice->point;
+        }
+        g->attempts = 0;
+        g->survey.point = l->choice->point;
+        g->survey.newest = l->choice->newest;
+        proceed(r, SURVEY);
+    }
+}
+
+static void borrow(struct kbackup_rebuild *r)
+{
+    struct kbackup_progress *g = r->progress;
+    kshelf_return(&g->loan);
+    g->waits = BY_LOAN;
+    g->loan = (struct kshelf_loan){.wish = r->target->wish,
+                                   .since = r->replica ? r->replica->condition.next_refill
+                                                       : (struct mono){0},
+                                   .done = on_borrowed,
+                                   .owner = r};
+    if (!kshelf_borrow(r->target->backups, &g->loan)) {
+        on_borrowed(&g->loan);
     }
 }
 
@@ -349,9 +526,9 @@ static void on_task(struct kstore_task *t)
         on_opened(r);
     } else if (g->step == BEGIN) {
         fetch_from(r, 0);
-    } else if (g->step == APPEND && g->at < piece_of(g)->size) {
-        proceed(r, FETCH);
-    } else if (g->step == APPEND || (g->step == UNDO && r->target->conf.cleanup_compact)) {
+    } else if (g->step == APPEND) {
+        fetch_on(r);
+    } else if (g->step == UNDO && skips_losses(r)) {
         fetch_from(r, g->piece + 1);
     } else if (g->step == END && r->replica) {
         proceed(r, LIST);
@@ -401,7 +578,8 @@ static void list_segments(struct kbackup_rebuild *r)
     struct ktier_record *v = arena_alloc(&mem, 2 * (LISTED_BYTES / SEGMENT_BYTES) * sizeof(*v));
     const struct kfeed_log *log = kfeed_get(remote_of(r), &s->of); // only a replica has one
     size_t n = 0, bytes = 0;
-    for (g->lists = g->listed; g->lists < s->list.n && bytes < LISTED_BYTES; g->lists++) {
+    size_t end = g->downloads ? 0 : s->list.n;
+    for (g->lists = g->listed; g->lists < end && bytes < LISTED_BYTES; g->lists++) {
         const struct ktier_segment *x = &s->list.v[g->lists];
         const struct ktier_segment *known =
             log ? ktier_list_get(&log->list, x->id, x->start) : NULL;
@@ -434,7 +612,9 @@ static void proceed(struct kbackup_rebuild *r, enum step step)
 {
     struct kbackup_progress *g = r->progress;
     g->step = step;
-    if (step == LIST) {
+    if (step == BORROW) {
+        borrow(r);
+    } else if (step == LIST) {
         list_segments(r);
     } else if (step == SURVEY || step == FETCH) {
         g->waits = BY_TRANSFER;
@@ -461,16 +641,23 @@ void kbackup_rebuild_begin(struct kbackup_rebuild *r)
 {
     const struct kbackup_target *target = r->target;
     struct kbackup_progress *g = r->progress = mem_zalloc(sizeof(*g));
-    g->survey.prefix = target->backups->remote->conf->prefix;
-    g->survey.of = target->of;
+    bool is_copy = target->source.topic.n;
+    g->survey =
+        (struct kbackup_survey){.prefix = target->backups->remote->conf->prefix,
+                                .of = is_copy ? target->source : target->of,
+                                .is_tiered = target->conf.tiered,
+                                .is_compacted = target->conf.cleanup_compact,
+                                .until_ms = target->until_ms,
+                                .topic_folder = r->replica ? NULL : &r->target->topic_folder,
+                                .is_for_replica = r->replica,
+                                .replica_epoch = r->replica ? r->replica->core.epoch : -1};
     g->survey.of.index = r->index;
-    g->survey.is_tiered = target->conf.tiered;
+    g->downloads = is_copy || (!r->replica && !target->conf.tiered);
     g->chunk_bytes = (uint32_t)(kbackups_slot_bytes(target->backups) / 2);
-    g->survey.keeps_holes = r->replica;
     r->own.flush_ms = INT64_MAX;
     r->log = r->replica ? &r->replica->log : &r->own;
     ktimer_init(&g->pause, on_pause, r);
-    proceed(r, SURVEY);
+    proceed(r, BORROW);
 }
 
 struct discarding {

@@ -5,7 +5,8 @@
 // It can also fill the open log of a replica (refill.h).
 #pragma once
 
-#include "broker/replication/backup/backups.h"
+#include "broker/replication/backup/shelf.h"
+#include "broker/replication/backup/survey.h"
 
 // What the partitions of one topic share.
 struct kbackup_target {
@@ -13,6 +14,13 @@ struct kbackup_target {
     struct ktier_partition of; // without the index
     struct plog_conf conf;
     bool accepts_holes;
+    // The rest is zero for a replica, which takes the newest point.
+    struct kchoice_wish wish;
+    int64_t until_ms; // see struct kbackup_survey
+    // With a name, the log is a copy of that topic's, and takes the records of its segments.
+    struct ktier_partition source;
+
+    _Atomic enum kbackup_folder topic_folder;
     struct arena mem; // for the texts of the results
     size_t tasks;     // of kbackup_rebuild_discard() that are in flight
 };
@@ -21,8 +29,9 @@ struct kbackup_rebuild {
     // Set by the caller, who zeroes the rest.
     struct kbackup_target *target;
     int32_t index;
-    // Or NULL. Its log is replaced if the bucket has more, and otherwise `end` stays 0. The caller
-    // discards the operation before that log is closed.
+    // Or NULL. Its log is extended or replaced if the bucket has more, and otherwise `end` stays 0.
+    // The caller discards the operation before that log is closed. The listing of the points is not
+    // older than its condition.next_refill.
     struct kreplica *replica;
     bool only_lists; // the log of that replica stays as it is
     void (*done)(struct kbackup_rebuild *r);
@@ -31,6 +40,7 @@ struct kbackup_rebuild {
     int16_t error;
     struct slice text; // sentences about the error, or else about what is missing; null: none
     int64_t start, end, backup_ms;
+    int64_t kept_end;   // the replica has kept its own records below this offset
     int32_t last_epoch; // no object and no record has a higher one
     int32_t aborted_transactions;
 

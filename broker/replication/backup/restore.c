@@ -7,6 +7,7 @@
 #include "broker/replication/backup/restore.h"
 
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/saved.h"
 
 enum {
     POLL_MS = 100,
@@ -193,7 +194,7 @@ static void proceed(struct krestore *r, bool is_late)
         }
     } else if (stops) {
         fail(r, KERR_BROKER_NOT_AVAILABLE, "The broker stops.");
-    } else if (r->stage == KRESTORE_BUILDS || kowner_permits(backups->remote)) {
+    } else if (r->stage == KRESTORE_BUILDS || r->is_read_only || kowner_permits(backups->remote)) {
         r->stage = KRESTORE_BUILDS;
         build(r);
     } else if (is_late) {
@@ -227,6 +228,7 @@ void krestores_fini(struct krestores *all)
         next = TAILQ_NEXT(r, link);
         free_restore(r);
     }
+    kshelf_fini(all->backups);
 }
 
 void krestores_run(struct krestores *all)
@@ -248,10 +250,11 @@ void krestores_run(struct krestores *all)
     }
 }
 
-struct krestore *krestores_get(const struct krestores *all, const uint8_t topic_id[16])
+struct krestore *krestores_get(const struct krestores *all, const struct restore_topic_request *q)
 {
+    size_t n = q->source_topic.n ? KSAVED_COPY_ID_BYTES : KTIER_ID;
     struct krestore *r = TAILQ_FIRST(&all->all);
-    while (r && (r->is_taken || memcmp(r->target.of.topic_id, topic_id, KTIER_ID) != 0)) {
+    while (r && (r->is_taken || memcmp(r->target.of.topic_id, &q->topic_id, n) != 0)) {
         r = TAILQ_NEXT(r, link);
     }
     return r;
@@ -266,27 +269,28 @@ bool krestores_have_name(const struct krestores *all, struct slice topic)
     return r != NULL;
 }
 
-void krestores_add(struct krestores *all, struct kcluster_change *message, bool accepts_holes)
+void krestores_add(struct krestores *all, struct kcluster_change *message,
+                   const struct restore_topic_request *q, const struct kchoice_wish *wish)
 {
     const struct kcluster_topic *t = &message->topic;
     struct ktopic_conf conf = ktopic_conf_of(all->admin->meta, t);
     struct krestore *r = mem_alloc(sizeof(*r));
     *r = (struct krestore){.target = {.backups = all->backups,
                                       .conf = kreplicas_log_conf(all->backups->replicas, &conf),
-                                      .accepts_holes = accepts_holes},
+                                      .accepts_holes = q->accepts_holes,
+                                      .wish = *wish,
+
+                                      .until_ms = q->until_ms},
                            .partitions_n = t->partitions_n,
                            .all = all,
+                           .is_read_only = q->is_read_only,
                            .message = message,
                            .deadline = after(all, STAGE_MS)};
     r->target.of.topic = arena_copy(&r->target.mem, t->name);
     memcpy(r->target.of.topic_id, t->id, KTIER_ID);
     r->partitions = arena_zalloc(&r->target.mem, (size_t)t->partitions_n * sizeof(*r->partitions));
-    if (!kreplicas_back_up(&conf)) {
-        for (; r->built_n < r->partitions_n; r->built_n++, r->begun_n++) {
-            r->partitions[r->built_n] =
-                (struct kbackup_rebuild){.index = r->built_n, .backup_ms = -1};
-        }
-    }
+    r->target.source.topic = arena_copy(&r->target.mem, q->source_topic);
+    memcpy(r->target.source.topic_id, &q->source_id, KTIER_ID);
     TAILQ_INSERT_TAIL(&all->all, r, link);
     all->n++;
 }

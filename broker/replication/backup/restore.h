@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct krestores: the topics that this broker restores from the bucket. It builds the logs of all
-// partitions, and then creates the topic with its old id, and with itself as the leader.
+// partitions, and then creates the topic with itself as the leader.
 #pragma once
 
 #include "broker/outbound/changes/admin.h"
@@ -25,7 +25,7 @@ struct krestore {
     int32_t sent_n, shown_n;         // partitions, while it creates the topic
     struct kchange change;
     struct mono deadline; // of its stage, or for somebody to take its result
-    bool is_taken;
+    bool is_taken, is_read_only;
     TAILQ_ENTRY(krestore) link;
 };
 
@@ -45,9 +45,11 @@ void krestores_run(struct krestores *all);  // in each round
 // Before the replicas get the same change, because they may open a log of the same name.
 void krestores_on_metadata(struct krestores *all, const struct kmetadata_delta *d);
 
-struct krestore *krestores_get(const struct krestores *all, const uint8_t topic_id[16]); // or NULL
+// The restore that a request repeats, or NULL.
+struct krestore *krestores_get(const struct krestores *all, const struct restore_topic_request *q);
 // Takes a message of type KCLUSTER_ADOPT, whose topic has its name, id, valid settings and
 // partitions with their replicas. Neither a topic nor a restore may have that name or id.
-void krestores_add(struct krestores *all, struct kcluster_change *message, bool accepts_holes);
+void krestores_add(struct krestores *all, struct kcluster_change *message,
+                   const struct restore_topic_request *q, const struct kchoice_wish *wish);
 bool krestores_have_name(const struct krestores *all, struct slice topic);
 void krestore_take(struct krestore *r); // it has ended, and is forgotten after this round

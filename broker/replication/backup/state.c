@@ -156,6 +156,51 @@ enum err kbackup_state_decode(struct slice bytes, struct kbackup_state *s)
     return ERR_OK;
 }
 
+enum err kbackup_state_get(struct kbucket_call *c, const char *folder, struct kbackup_state *s)
+{
+    struct arena mem = {0};
+    struct buf bytes = {0};
+    const char *name = arena_fmt(&mem, "%s" KBACKUP_STATE, folder);
+    enum err e = kbucket_get(c, name, KBACKUP_STATE_MAX, &bytes);
+    if (!e && (e = kbackup_state_decode(buf_slice(&bytes), s))) {
+        snprintf(c->why, sizeof(c->why), "The object %.400s %s", name,
+                 e == ERR_UNSUPPORTED ? "was written by a later release" : "is damaged");
+        e = e == ERR_UNSUPPORTED ? e : ERR_MALFORMED;
+    }
+    buf_fini(&bytes);
+    arena_fini(&mem);
+    return e;
+}
+
+void kbackup_state_of_entry(const struct backup_partition *entry, int64_t point_ms,
+                            struct kbackup_state *s)
+{
+    const struct backup_log *log = &entry->log;
+    const struct backup_chain *chain = &entry->saved;
+    *s = (struct kbackup_state){.leader_epoch = log->leader_epoch,
+                                .writes = 1,
+                                .time_ms = chain->as_of_ms < 0 ? point_ms : chain->as_of_ms,
+                                .start = log->start,
+                                .end = chain->end};
+    for (int32_t i = 0; i < log->epochs_n; i++) {
+        plog_epochs_assign(&s->epochs, log->epochs[i].epoch, log->epochs[i].start);
+    }
+    for (int32_t i = 0; i < chain->extents_n; i++) {
+        const struct backup_extent *e = &chain->extents[i];
+        struct kbackup_piece p = {.start = e->start,
+                                  .end = e->end,
+                                  .nonce = (uint64_t)e->nonce,
+                                  .epoch = log->leader_epoch,
+                                  .size = (uint32_t)e->size,
+                                  .crc = (uint32_t)e->crc,
+                                  .is_sparse = e->is_sparse || !e->size,
+                                  .is_packed = true,
+                                  .round = e->round,
+                                  .at = (uint32_t)e->at};
+        kbackup_pieces_add(&s->pieces, &p);
+    }
+}
+
 // ---- names
 
 void kbackup_piece_fmt(const struct kbackup_piece *p, char name[KBACKUP_NAME_MAX])

@@ -2,16 +2,17 @@
 //
 // After unclean elections the bucket has several histories. The one with the latest leader epoch is
 // restored, and of equal ones the longest. That is the state's, unless a segment was copied later.
+// A restore from a point takes no later segment, because it would break the cut.
 #include "broker/replication/backup/survey.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/replication/backup/call.h"
 #include "broker/replication/remote/remote.h"
 #include "broker/replication/remote/walk.h"
 #include "broker/storage/producers/producers.h"
+#include "broker/wire/kid.h"
 
 enum { OBJECTS_MAX = 3 << 22, MISSING_MAX = 2000 };
 
@@ -41,17 +42,86 @@ void kbackup_survey_miss(struct kbackup_survey *s, const char *sentence)
     }
 }
 
-static enum err read_state(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+// ---- the state
+
+// NULL also if no leader has ever taken part.
+static const struct backup_partition *entry_of(const struct kbackup_survey *s,
+                                               const struct backup_point *p)
+{
+    const struct backup_partition *x =
+        p ? kpoint_partition(p, (const struct kmsg_uuid *)s->of.topic_id, s->of.index) : NULL;
+    return x && x->log.leader_epoch >= 0 ? x : NULL;
+}
+
+static void note_epoch(struct kbackup_survey *s, int32_t epoch)
+{
+    s->last_epoch = epoch > s->last_epoch ? epoch : s->last_epoch;
+}
+
+static bool has_more(const struct kbackup_state *a, const struct kbackup_state *b)
+{
+    int32_t x = plog_epochs_at(&a->epochs, a->end - 1), y = plog_epochs_at(&b->epochs, b->end - 1);
+    return !b->writes || x > y || (x == y && a->end > b->end);
+}
+
+static void take_entry(struct kbackup_survey *s, const struct backup_partition *entry)
+{
+    kbackup_state_of_entry(entry, s->point->time_ms, &s->state);
+    s->is_of_point = true;
+    s->floor = entry->log.floor;
+    s->whole_epoch = entry->gap == KPOINT_WHOLE ? entry->log.leader_epoch : -1;
+    s->is_tiered |= entry->log.start < entry->log.floor;
+    note_epoch(s, entry->log.leader_epoch);
+}
+
+static enum err read_old_state(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
 {
     const char *folder = ktier_backup_folder_name(mem, s->prefix, s->of.topic_id, s->of.index);
-    enum err e = kbackup_get_state(c, folder, &s->state);
+    struct kbackup_state old = {0};
+    enum err e = kbackup_state_get(c, folder, &old);
     if (e == ERR_MALFORMED || e == ERR_CORRUPT) {
         kbackup_survey_miss(s, c->why);
-        s->has_hole = true;
+        s->has_hole |= !s->is_of_point;
+        return ERR_OK;
     }
+    note_epoch(s, e ? -1 : old.leader_epoch);
+    if (!e && (!s->until_ms || old.time_ms <= s->until_ms) && has_more(&old, &s->state)) {
+        kbackup_state_fini(&s->state);
+        s->state = old;
+        s->is_of_point = false;
+        s->floor = old.pieces.n ? old.pieces.v[0].start : old.end;
+    } else {
+        kbackup_state_fini(&old);
+    }
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+static enum err read_state(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    const struct backup_partition *entry = entry_of(s, s->point), *newest = entry_of(s, s->newest);
     ktier_list_init(&s->list);
-    s->last_epoch = e ? -1 : s->state.leader_epoch;
-    return e == ERR_NOTFOUND || s->has_hole ? ERR_OK : e;
+    kbackup_state_fini(&s->state);
+    s->last_epoch = newest ? newest->log.leader_epoch : -1;
+    s->whole_epoch = -1;
+    if (entry) {
+        take_entry(s, entry);
+    }
+    bool may_have_old = (s->is_tiered || s->is_compacted) && (!entry || entry->gap != KPOINT_WHOLE);
+    enum err e = may_have_old ? read_old_state(s, c, mem) : ERR_OK;
+    if (!e && entry && s->is_of_point && entry->gap == KPOINT_OFFLINE) {
+        kbackup_survey_miss(s, "The restore point has an older state, because the partition had no "
+                               "leader that took part");
+    } else if (!e && entry && s->is_of_point && entry->gap == KPOINT_BEHIND) {
+        kbackup_survey_miss(s, "The restore point lacks the newest records, because the leader had "
+                               "not copied them yet");
+    }
+    return e;
+}
+
+// Whether the log must not go beyond the state.
+static bool is_exact(const struct kbackup_survey *s)
+{
+    return !s->is_for_replica && (s->is_of_point || (s->until_ms && s->state.writes));
 }
 
 // ---- the segments
@@ -87,10 +157,37 @@ static int compare_objects(const void *x, const void *y)
     return order ? order : (int)a->suffix - (int)b->suffix;
 }
 
+static bool note_any(void *folder, const char *name, uint64_t size)
+{
+    (void)name;
+    (void)size;
+    *(enum kbackup_folder *)folder = KSURVEY_FILLED;
+    return false;
+}
+
+static enum err look_at_topic(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(s->of.topic_id, id);
+    enum kbackup_folder found = KSURVEY_EMPTY;
+    enum err e = kbucket_list(
+        c, arena_fmt(mem, "%s%.*s-%s/", s->prefix, SLICE_ARG(s->of.topic), id), note_any, &found);
+    if (!e) {
+        *s->topic_folder = found;
+    }
+    return e;
+}
+
+// Segments that the log does not need are listed too, so that retention deletes them in time.
 static enum err list_objects(struct kbackup_survey *s, struct kbucket_call *c, struct arena *mem)
 {
+    bool may_skip = s->topic_folder && s->is_of_point && s->state.start == s->floor;
+    enum err e = may_skip && *s->topic_folder == KSURVEY_UNSEEN ? look_at_topic(s, c, mem) : ERR_OK;
+    if (e || (may_skip && *s->topic_folder == KSURVEY_EMPTY)) {
+        return e;
+    }
     s->objects_n = 0;
-    enum err e = kbucket_list(c, ktier_folder_name(mem, s->prefix, &s->of), note_object, s);
+    e = kbucket_list(c, ktier_folder_name(mem, s->prefix, &s->of), note_object, s);
     if (!e && s->objects_n == OBJECTS_MAX) {
         snprintf(c->why, sizeof(c->why), "The partition has more than %d objects", OBJECTS_MAX - 1);
         return ERR_LIMIT;
@@ -122,6 +219,9 @@ static enum err tolerate(struct kbackup_survey *s, const struct kbucket_call *c,
 {
     if (e != ERR_CORRUPT && e != ERR_NOTFOUND) {
         return e;
+    }
+    if (is_exact(s) && start >= s->floor) {
+        return ERR_OK;
     }
     struct kbackup_flaw flaw = {.start = start};
     memcpy(flaw.why, c->why, sizeof(flaw.why));
@@ -169,7 +269,7 @@ static enum err read_manifest(struct kbackup_survey *s, struct kbucket_call *c,
     }
     r->state = KTIER_COPIED;
     ktier_list_apply(&s->list, r);
-    s->last_epoch = s->list.leader_epoch > s->last_epoch ? s->list.leader_epoch : s->last_epoch;
+    note_epoch(s, s->list.leader_epoch);
     return ERR_OK;
 }
 
@@ -279,12 +379,17 @@ static enum err replay(struct kbackup_survey *s, struct kbucket_call *c,
 // ---- the log
 
 // The last segment of the winning history. NULL: the state has that history, or there is none.
+// A replica whose cluster has a point leaves out what another owner of the prefix has written.
 static const struct ktier_segment *find_newer(const struct kbackup_survey *s)
 {
     const struct ktier_segment *best = NULL;
     struct plog_epoch top = {plog_epochs_latest(&s->state.epochs), s->state.end};
-    for (size_t i = 0; i < s->list.n; i++) {
+    top.epoch = s->whole_epoch > top.epoch ? s->whole_epoch : top.epoch;
+    for (size_t i = 0; i < s->list.n && !is_exact(s); i++) {
         const struct ktier_segment *g = &s->list.v[i];
+        if (s->is_of_point && g->epoch > s->replica_epoch) {
+            continue;
+        }
         if (g->epoch > top.epoch || (g->epoch == top.epoch && g->end > top.start)) {
             best = g;
             top = (struct plog_epoch){g->epoch, g->end};
@@ -300,6 +405,7 @@ static const struct ktier_segment *find_base(const struct kbackup_survey *s, int
     for (size_t i = ktier_list_seek(&s->list, offset - 1); i < s->list.n; i++) {
         const struct ktier_segment *g = &s->list.v[i];
         if (g->start <= offset && g->end >= (best ? best->end : offset) &&
+            (!is_exact(s) || g->end <= s->state.end) &&
             ktier_segment_valid_end(g, &s->epochs) == g->end) {
             best = g;
         }
@@ -384,7 +490,7 @@ static void lay_out(struct kbackup_survey *s, int64_t end)
         kbackup_survey_miss(s, s->high.why);
     }
     s->has_hole |= names_low || names_high;
-    if (s->keeps_holes && s->has_hole && first < s->start) {
+    if (s->is_for_replica && s->has_hole && first < s->start) {
         if (s->start == s->copied_end) {
             buf_clear(&s->producers);
             plog_producers_encode(&(struct plog_producers){0}, &s->producers);
@@ -406,7 +512,7 @@ static enum err choose_log(struct kbackup_survey *s, struct kbucket_call *c, str
     struct kbackup_state *state = &s->state;
     for (;; arena_reset(mem)) {
         const struct ktier_segment *newer = find_newer(s);
-        int64_t end = newer ? newer->end : state->pieces.n ? state->pieces.v[0].start : state->end;
+        int64_t end = newer ? newer->end : s->floor;
         s->epochs.n = 0;
         for (size_t i = 0; !newer && i < state->epochs.n; i++) {
             plog_epochs_assign(&s->epochs, state->epochs.v[i].epoch, state->epochs.v[i].start);
