@@ -110,9 +110,11 @@ struct env_tls_state {
 struct env_upload {
     uint64_t size;
     // Fills p with the n bytes from `at` on. The calls go from the start to the end, and may begin
-    // again at 0. An error ends the request. NULL: there is no body.
+    // again at 0. An error ends the request. NULL: there is no body. It may pause, and no timeout
+    // includes its time.
     enum err (*read)(void *ctx, uint64_t at, uint8_t *p, size_t n);
     void *ctx;
+    size_t piece_max; // of one read, so that the server hears something between pauses; 0: any
 };
 
 // A request over HTTP or HTTPS. Only a GET without `method` follows redirections, and only with the
@@ -127,16 +129,15 @@ struct env_fetch {
     bool is_dry_run;           // only loads the library and reads the stores
     _Atomic bool is_cancelled; // from any thread; the request then fails within about a second
 
-    // The rest of a request is for an object store, and needs `method`. Such a request has no
-    // `stores`, and its connection stays open for later ones from any thread.
+    // The rest of a request is for an object store, and needs `method`. Its connection stays open
+    // for later ones from any thread, so all such requests must have the same `stores`.
     const char *method;
     struct slice headers; // lines "name: value", each with a newline at its end
     struct env_upload upload;
     uint8_t *into;              // has room for bytes_max; if set, it takes the body of a status 2xx
-    int32_t delay_ms;           // a short pause before the request, which no timeout includes
     int32_t stall_ms;           // the request fails if no byte moves for so long; 0: it waits
     bool trusts_all;            // the server's certificate is not checked
-    bool is_direct;             // no proxy is used, whatever the environment says
+    const char *proxy;          // its URL; "": none; NULL: the environment decides
     const _Atomic bool *cancel; // NULL, or a flag that counts like is_cancelled
 
     // The response. It is also set after a failure, as far as it has come.
@@ -444,6 +445,8 @@ struct env_ops {
     // Runs a job on a thread of its own, so that it may wait for another machine and delays no
     // other job. For work that is rare. NULL in an env without fetch().
     void (*aside)(struct env *e, struct env_job *job);
+    // Inside such a job, or before the loop runs: waits. False: the job must end at once.
+    bool (*delay)(struct env *e, int32_t ms);
     // Where file calls are allowed: calls each(ctx, i) for every i below n, on several threads and
     // in any order, and returns when all calls have ended.
     void (*fan_out)(struct env *e, size_t n, void (*each)(void *ctx, size_t i), void *ctx);

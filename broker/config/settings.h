@@ -122,7 +122,9 @@ struct ksettings {
     size_t memory_limit;  // of the control group, in bytes; 0: none. Set it before the finish.
     const char *work_dir; // for relative entries of log.dirs; NULL: unknown. Set it before, too.
     char *(*variable)(
-        const char *name);    // getenv(), or NULL for no environment. Set it before, too.
+        const char *name); // getenv(), or NULL for no environment. Set it before, too.
+    // Appends a file of Amazon's SDK to *text. NULL: there are none. Set it before, too.
+    enum err (*read_file)(const char *path, struct buf *text, struct buf *why);
     bool is_only_checked;     // with process.roles, the finish leaves out ksettings_next_unsafe()
     struct klistener metrics; // name NULL: none
     struct kconsole_settings console;

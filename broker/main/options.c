@@ -220,6 +220,7 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     char dir[4096];
     o->settings.work_dir = getcwd(dir, sizeof(dir)) ? arena_fmt(&o->settings.mem, "%s", dir) : NULL;
     o->settings.variable = getenv;
+    o->settings.read_file = java_options_read_file;
     o->settings.is_only_checked = o->only_check;
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);

@@ -65,6 +65,13 @@ void aside_run(struct env *env, struct env_job *job)
     }
 }
 
+bool aside_delay(struct env *env, int32_t ms)
+{
+    (void)env;
+    uv_sleep((unsigned)ms);
+    return true;
+}
+
 void aside_fini(struct env_uv *e)
 {
     join(e, true);

@@ -294,6 +294,7 @@ static const struct env_ops ops = {
     .gss_ask = gss_ask,
     .gss_end = gss_end,
     .aside = aside_run,
+    .delay = aside_delay,
     .fan_out = fan_out_run,
     .renew_tls = secure_renew,
     .tls_state = secure_state,

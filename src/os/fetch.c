@@ -120,7 +120,8 @@ struct exchange {
     uint64_t sent;
     curl_off_t moved; // bytes in both directions, at moved_ns
     uint64_t moved_ns;
-    bool has_stalled;
+    uint64_t began_ns; // moved on by the time in upload.read()
+    bool has_stalled, is_overdue;
 };
 
 static int status_of(CURL *c)
@@ -176,13 +177,16 @@ static size_t on_room(char *p, size_t one, size_t room, void *exchange)
     (void)one;
     struct exchange *x = exchange;
     const struct env_upload *u = &x->f->upload;
+    room = u->piece_max ? least(room, u->piece_max) : room;
     size_t n = u->size - x->sent < room ? (size_t)(u->size - x->sent) : room;
+    uint64_t before_ns = uv_hrtime();
     if (n && u->read(u->ctx, x->sent, (uint8_t *)p, n)) {
         return CURL_READFUNC_ABORT;
     }
     give_way();
     x->sent += n;
     x->moved_ns = uv_hrtime(); // the time in read() is not the server's fault
+    x->began_ns += x->moved_ns - before_ns;
     return n;
 }
 
@@ -208,7 +212,9 @@ static int on_progress(void *exchange, curl_off_t to_get, curl_off_t got, curl_o
         x->moved_ns = now_ns;
     }
     x->has_stalled = f->stall_ms && (now_ns - x->moved_ns) / 1000000 >= (uint64_t)f->stall_ms;
-    return x->has_stalled || f->is_cancelled || (f->cancel && *f->cancel);
+    x->is_overdue = f->upload.size && f->timeout_ms &&
+                    (now_ns - x->began_ns) / 1000000 >= (uint64_t)f->timeout_ms;
+    return x->has_stalled || x->is_overdue || f->is_cancelled || (f->cancel && *f->cancel);
 }
 
 static void add_header(struct curl_slist **all, const char *line)
@@ -274,7 +280,7 @@ static void use_method(struct exchange *x)
     curl.easy_setopt(c, CURLOPT_PATH_AS_IS, 1L); // the path is signed
     curl.easy_setopt(c, CURLOPT_SSL_VERIFYPEER, f->trusts_all ? 0L : 1L);
     curl.easy_setopt(c, CURLOPT_SSL_VERIFYHOST, f->trusts_all ? 0L : 2L);
-    curl.easy_setopt(c, CURLOPT_PROXY, f->is_direct ? "" : NULL);
+    curl.easy_setopt(c, CURLOPT_PROXY, f->proxy);
 }
 
 static void explain(const struct exchange *x, CURLcode result, const char *error, char why[TLS_WHY])
@@ -284,6 +290,8 @@ static void explain(const struct exchange *x, CURLcode result, const char *error
         snprintf(why, TLS_WHY, "the response has more than %zu bytes", f->bytes_max);
     } else if (x->has_stalled) {
         snprintf(why, TLS_WHY, "the server was silent for %d ms", (int)f->stall_ms);
+    } else if (x->is_overdue) {
+        snprintf(why, TLS_WHY, "the request timed out after %d ms", (int)f->timeout_ms);
     } else if (result == CURLE_UNSUPPORTED_PROTOCOL && f->status / 100 == 3) {
         snprintf(why, TLS_WHY, "a redirection to another scheme is not followed");
     } else {
@@ -294,7 +302,7 @@ static void explain(const struct exchange *x, CURLcode result, const char *error
 static bool perform(CURL *c, struct env_fetch *f, char why[TLS_WHY])
 {
     char error[CURL_ERROR_SIZE] = "";
-    struct exchange x = {.c = c, .f = f, .moved_ns = uv_hrtime()};
+    struct exchange x = {.c = c, .f = f, .moved_ns = uv_hrtime(), .began_ns = uv_hrtime()};
     struct curl_slist *headers = headers_of(f);
     curl.easy_setopt(c, CURLOPT_URL, f->url);
     curl.easy_setopt(c, CURLOPT_HTTPHEADER, headers);
@@ -308,7 +316,8 @@ static bool perform(CURL *c, struct env_fetch *f, char why[TLS_WHY])
         follow_redirections(c, f->url);
     }
     curl.easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-    curl.easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)f->timeout_ms);
+    // libcurl's own timeout would include the pauses of an upload.
+    curl.easy_setopt(c, CURLOPT_TIMEOUT_MS, f->upload.size ? 0L : (long)f->timeout_ms);
     curl.easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
     curl.easy_setopt(c, (CURLoption)QUICK_EXIT, 1L);
     curl.easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
@@ -363,14 +372,10 @@ void fetch_fini(struct env_uv *e)
 enum err fetch_url(struct env *env, struct env_fetch *f, struct buf *why)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    must(!f->method || (!f->stores.key_store && !f->stores.trust_store));
     pthread_once(&once, load);
     if (*curl.why) {
         buf_fmt(why, "%s", curl.why);
         return ERR_UNSUPPORTED;
-    }
-    if (f->delay_ms) {
-        uv_sleep((unsigned)f->delay_ms);
     }
     struct env_uv *e = env_uv_of(env);
     char text[TLS_WHY] = "there is no memory";

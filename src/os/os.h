@@ -400,6 +400,7 @@ int child_end(struct env *env, struct env_child *c);
 
 // aside.c
 void aside_run(struct env *env, struct env_job *job);
+bool aside_delay(struct env *env, int32_t ms);
 void aside_fini(struct env_uv *e); // waits for the threads
 
 // fan_out.c

@@ -3,13 +3,18 @@
 
 static struct bucket_rig *rig;
 
+static const char *way_of(const struct env_fetch *f)
+{
+    return !f->proxy ? "" : *f->proxy ? arena_fmt(&rig->mem, "proxy %s\n", f->proxy) : "direct\n";
+}
+
 static const char *text_of(const struct env_fetch *f)
 {
     struct buf b = {0};
     buf_fmt(&b, "%s %s\nstall %d\ntimeout %d\n%s%s%.*sauthorization: %s\n\n%s", f->method, f->url,
-            (int)f->stall_ms, (int)f->timeout_ms, f->is_direct ? "direct\n" : "",
-            f->trusts_all ? "trusts all\n" : "", SLICE_ARG(f->headers),
-            f->authorization ? f->authorization : "none", f->form ? f->form : "");
+            (int)f->stall_ms, (int)f->timeout_ms, way_of(f), f->trusts_all ? "trusts all\n" : "",
+            SLICE_ARG(f->headers), f->authorization ? f->authorization : "none",
+            f->form ? f->form : "");
     if (f->upload.size) {
         size_t n = (size_t)f->upload.size;
         must(!f->upload.read(f->upload.ctx, 0, buf_reserve(&b, n), n));
@@ -25,7 +30,6 @@ static enum err fetch(struct env *env, struct env_fetch *f, struct buf *why)
     must(rig->requests_n < rig->replies_n);
     struct bucket_reply reply = rig->replies[rig->requests_n];
     rig->requests[rig->requests_n++] = text_of(f);
-    fake_env_pass_ms(rig->f, f->delay_ms);
     void (*on_request)(struct bucket_rig *) = rig->on_request;
     rig->on_request = NULL;
     if (on_request) {

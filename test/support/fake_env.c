@@ -256,6 +256,12 @@ static void aside(struct env *e, struct env_job *job)
     add_job(e, ENV_LANE_BACKGROUND, job);
 }
 
+static bool delay(struct env *e, int32_t ms)
+{
+    fake_env_pass_ms(of(e), ms);
+    return true;
+}
+
 static enum err fetch(struct env *e, struct env_fetch *request, struct buf *why)
 {
     struct fake_env *f = (struct fake_env *)e;
@@ -304,6 +310,7 @@ struct fake_env *fake_env_new(uint64_t seed)
     f->ops = (struct env_ops){.job = add_job,
                               .spawn = spawn,
                               .aside = aside,
+                              .delay = delay,
                               .fetch = fetch,
                               .post = post,
                               .file_open = file_open,

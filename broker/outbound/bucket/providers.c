@@ -120,7 +120,7 @@ static enum err ask_nearby(struct inquiry *q, const char *service, const char *m
         .headers = slice_str(*value ? arena_fmt(&q->mem, "%s: %s\n", header, value) : ""),
         .upload = {.read = strcmp(method, "PUT") == 0 ? read_nothing : NULL},
         .timeout_ms = NEARBY_TIMEOUT_MS,
-        .is_direct = true};
+        .proxy = ""};
     return ask(q, service, &f);
 }
 

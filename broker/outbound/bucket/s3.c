@@ -108,10 +108,9 @@ static void put_headers(struct buf *to, struct request *r, const struct ks3_cano
     }
 }
 
-// What remains of the call's timeout after the pause.
 static int64_t time_left_ms(const struct request *r)
 {
-    int64_t spent_ms = mono_diff_ms(kbucket_now(r->c), r->began) + r->fetch.delay_ms;
+    int64_t spent_ms = mono_diff_ms(kbucket_now(r->c), r->began);
     return r->s->call_timeout_ms ? r->s->call_timeout_ms - spent_ms : INT64_MAX;
 }
 
@@ -178,18 +177,17 @@ static enum err attempt(struct request *r, const struct ks3_keys *keys)
 static enum err attempt_with_renewal(struct request *r, struct ks3_keys *keys)
 {
     enum err e = attempt(r, keys);
-    r->fetch.delay_ms = 0;
     bool has_others =
         r->refusal.needs_keys && ks3_credentials_replace(&r->s->credentials, r->c, keys);
     return has_others ? attempt(r, keys) : e;
 }
 
 // A write whose response was lost may still arrive later, so its caller must see the failure.
-static bool may_repeat(const struct request *r)
+static bool may_repeat(const struct request *r, int32_t pause_ms)
 {
     bool is_read = strcmp(r->fetch.method, "GET") == 0;
     return (is_read || r->refusal.is_from_store) && !r->fetch.is_too_long && !r->c->is_cancelled &&
-           time_left_ms(r) > 0;
+           time_left_ms(r) > pause_ms;
 }
 
 // ERR_OK: the status is 2xx.
@@ -203,8 +201,9 @@ static enum err send_request(struct request *r)
     e = attempt_with_renewal(r, &keys);
     for (int i = 1, ms = PAUSE_MS; i < ATTEMPTS_MAX && e == ERR_IO; i++, ms *= 4) {
         // The clock's last digits keep the threads from retrying together.
-        r->fetch.delay_ms = ms - (int32_t)((uint64_t)kbucket_now(r->c).ns % (uint64_t)(ms / 2));
-        if (!may_repeat(r)) {
+        int32_t pause_ms = ms - (int32_t)((uint64_t)kbucket_now(r->c).ns % (uint64_t)(ms / 2));
+        struct env *env = r->s->bucket.env;
+        if (!may_repeat(r, pause_ms) || (env->ops->delay && !env->ops->delay(env, pause_ms))) {
             break;
         }
         e = attempt_with_renewal(r, &keys);
