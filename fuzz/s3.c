@@ -2,6 +2,7 @@
 //
 // The responses of S3 and of the services for credentials, and the files with credentials. The
 // input is given to every reader, as headers and as a body.
+#include "broker/config/aws_profile.h"
 #include "broker/outbound/bucket/keys_text.h"
 #include "broker/outbound/bucket/response.h"
 
@@ -50,6 +51,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             must(strlen(page.objects[i].name) <= KBUCKET_NAME_MAX);
         }
     }
+    struct ks3_upload upload;
+    for (struct slice rest = text; ks3_next_upload(&rest, &mem, &upload);) {
+        must(*upload.name);
+        must(*upload.id);
+    }
+    struct wall date;
+    must(!ks3_date_parse(ks3_header(text, "date"), &date) || date.ms > 0);
+    must(!kaws_profile_get(text, "default", "s3.endpoint_url").p ||
+         kaws_profile_exists(text, "default"));
     struct ks3_keys keys;
     check_keys(ks3_keys_from_json(text, &keys), &keys);
     check_keys(ks3_keys_from_sts(text, &keys), &keys);

@@ -9,8 +9,9 @@
 #include "base/base64.h"
 #include "base/crc32c.h"
 #include "base/must.h"
+#include "base/slice_text.h"
 
-enum { PAGE_MAX = 1000 };
+enum { PAGE_MAX = 1000, PARTS_MAX = 10000 };
 
 // ---- objects
 
@@ -43,6 +44,14 @@ static struct md5 md5_of(struct slice bytes)
     return m;
 }
 
+static void fmt_etag(char etag[MD5_HEX + 3], struct slice content)
+{
+    struct md5 m = md5_of(content);
+    md5_end_hex(&m, etag + 1);
+    etag[0] = etag[MD5_HEX + 1] = '"';
+    etag[MD5_HEX + 2] = '\0';
+}
+
 static void write_object(struct s3 *s, const char *name, struct slice content, bool is_outdated)
 {
     struct s3_object *o = s3_get(s, name);
@@ -53,9 +62,7 @@ static void write_object(struct s3 *s, const char *name, struct slice content, b
         memmove(o + 1, o, (s->n++ - i) * sizeof(*o));
         *o = (struct s3_object){.name = mem_strdup(name)};
     }
-    struct md5 m = md5_of(content);
-    md5_end_hex(&m, o->etag + 1);
-    o->etag[0] = o->etag[MD5_HEX + 1] = '"';
+    fmt_etag(o->etag, content);
     o->is_outdated = is_outdated;
     buf_clear(&o->bytes);
     buf_put_slice(&o->bytes, content);
@@ -88,8 +95,22 @@ void s3_del(struct s3 *s, const char *name)
     memmove(o, o + 1, (size_t)(s->v + --s->n - o) * sizeof(*o));
 }
 
+static void end_upload(struct s3 *s, struct s3_upload *u)
+{
+    for (size_t i = 0; i < u->parts_n; i++) {
+        buf_fini(&u->parts[i]);
+    }
+    mem_free(u->parts);
+    mem_free(u->name);
+    *u = s->uploads[--s->uploads_n];
+}
+
 void s3_fini(struct s3 *s)
 {
+    while (s->uploads_n) {
+        end_upload(s, s->uploads);
+    }
+    mem_free(s->uploads);
     for (size_t i = 0; i < s->n; i++) {
         free_object(&s->v[i]);
     }
@@ -224,14 +245,14 @@ static int by_rank(const void *a, const void *b)
     return (x->rank > y->rank) - (x->rank < y->rank);
 }
 
-static void put_entry(struct buf *to, const struct s3_object *o, bool escapes)
+static void put_key(struct buf *to, const char *name, bool escapes)
 {
-    buf_fmt(to, "<Contents><Key>");
-    for (const char *c = o->name; *c; c++) {
+    buf_fmt(to, "<Key>");
+    for (const char *c = name; *c; c++) {
         bool is_special = strchr(escapes ? "&<>%+ " : "&<>", *c);
         buf_fmt(to, !is_special ? "%c" : escapes ? "%%%02X" : "&#%d;", *c);
     }
-    buf_fmt(to, "</Key><Size>%zu</Size></Contents>", o->bytes.n);
+    buf_fmt(to, "</Key>");
 }
 
 static void list(const struct s3 *s, const struct s3_request *q, struct s3_response *a,
@@ -260,10 +281,114 @@ static void list(const struct s3 *s, const struct s3_request *q, struct s3_respo
                 v[page - 1].rank);
     }
     for (size_t i = 0; i < n && i < page; i++) {
-        put_entry(&a->body, v[i].object, escapes);
+        buf_fmt(&a->body, "<Contents>");
+        put_key(&a->body, v[i].object->name, escapes);
+        buf_fmt(&a->body, "<Size>%zu</Size></Contents>", v[i].object->bytes.n);
     }
     buf_fmt(&a->body, "</ListBucketResult>");
 }
+
+// ---- multipart uploads
+
+static void create_upload(struct s3 *s, const char *name, struct s3_response *a)
+{
+    mem_grow((void **)&s->uploads, &s->uploads_cap, s->uploads_n + 1, sizeof(*s->uploads));
+    s->uploads[s->uploads_n++] =
+        (struct s3_upload){.name = mem_strdup(name), .id = ++s->uploads_begun};
+    a->status = 200;
+    buf_fmt(&a->body,
+            "<InitiateMultipartUploadResult><UploadId>%" PRIu64
+            "+/=</UploadId></InitiateMultipartUploadResult>",
+            s->uploads_begun);
+}
+
+static void put_part(struct s3_upload *u, const struct s3_request *q, struct s3_response *a,
+                     struct arena *mem)
+{
+    size_t number = strtoull(parameter(q, "partNumber", mem), NULL, 10);
+    must(number >= 1);
+    must(number <= PARTS_MAX);
+    if (!has_right_digest(q, mem)) {
+        s3_refuse(a, 400, "BadDigest");
+        return;
+    }
+    for (size_t cap = u->parts_n; u->parts_n < number; u->parts[u->parts_n++] = (struct buf){0}) {
+        mem_grow((void **)&u->parts, &cap, number, sizeof(*u->parts));
+    }
+    char etag[MD5_HEX + 3];
+    fmt_etag(etag, q->body);
+    buf_clear(&u->parts[number - 1]);
+    buf_put_slice(&u->parts[number - 1], q->body);
+    a->status = 200;
+    buf_fmt(&a->head, "ETag: %s\n", etag);
+}
+
+// The request must name every part, in the very form that the broker uses. Like S3, the store
+// reports a failure in the body of a success.
+static void complete_upload(struct s3 *s, struct s3_upload *u, const struct s3_request *q,
+                            struct s3_response *a)
+{
+    struct buf whole = {0}, expected = {0};
+    for (size_t i = 0; i < u->parts_n; i++) {
+        char etag[MD5_HEX + 3];
+        fmt_etag(etag, buf_slice(&u->parts[i]));
+        buf_fmt(&expected, "<Part><PartNumber>%zu</PartNumber><ETag>%s</ETag></Part>", i + 1, etag);
+        buf_put_slice(&whole, buf_slice(&u->parts[i]));
+    }
+    buf_fmt(&expected, "</CompleteMultipartUpload>");
+    struct slice parts = q->body;
+    (void)slice_cut(&parts, '>');
+    if (slice_eq(parts, buf_slice(&expected))) {
+        write_object(s, u->name, buf_slice(&whole), false);
+        end_upload(s, u);
+        a->status = 200;
+        buf_fmt(&a->body, "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>");
+    } else {
+        s3_refuse(a, 200, "InvalidPart");
+    }
+    buf_fini(&whole);
+    buf_fini(&expected);
+}
+
+static void continue_upload(struct s3 *s, const char *name, const struct s3_request *q,
+                            struct s3_response *a, struct arena *mem)
+{
+    uint64_t id = strtoull(parameter(q, "uploadId", mem), NULL, 10);
+    size_t i = 0;
+    while (i < s->uploads_n && (s->uploads[i].id != id || strcmp(s->uploads[i].name, name) != 0)) {
+        i++;
+    }
+    if (i == s->uploads_n) {
+        s3_refuse(a, 404, "NoSuchUpload");
+    } else if (strcmp(q->method, "PUT") == 0) {
+        put_part(&s->uploads[i], q, a, mem);
+    } else if (strcmp(q->method, "POST") == 0) {
+        complete_upload(s, &s->uploads[i], q, a);
+    } else {
+        must(strcmp(q->method, "DELETE") == 0);
+        end_upload(s, &s->uploads[i]);
+        a->status = 204;
+    }
+}
+
+static void list_uploads(const struct s3 *s, const char *prefix, struct s3_response *a)
+{
+    a->status = 200;
+    buf_fmt(&a->body, "<ListMultipartUploadsResult><IsTruncated>false</IsTruncated>");
+    for (size_t i = 0; i < s->uploads_n; i++) {
+        if (slice_has_prefix(slice_str(s->uploads[i].name), slice_str(prefix))) {
+            buf_fmt(&a->body, "<Upload>");
+            put_key(&a->body, s->uploads[i].name, false);
+            buf_fmt(&a->body,
+                    "<UploadId>%" PRIu64
+                    "+/=</UploadId><Initiated>1972-01-01T00:00:00.000Z</Initiated></Upload>",
+                    s->uploads[i].id);
+        }
+    }
+    buf_fmt(&a->body, "</ListMultipartUploadsResult>");
+}
+
+// ---- all requests
 
 static void route(struct s3 *s, const struct s3_request *q, struct s3_response *a,
                   struct arena *mem)
@@ -276,7 +401,13 @@ static void route(struct s3 *s, const struct s3_request *q, struct s3_response *
     }
     const char *name = unescape(q->url + n + (q->url[n] == '/'), "?", mem);
     bool reads = strcmp(q->method, "GET") == 0;
-    if (reads && !*name) {
+    if (parameter(q, "uploadId", mem)) {
+        continue_upload(s, name, q, a, mem);
+    } else if (parameter(q, "uploads", mem) && reads) {
+        list_uploads(s, parameter(q, "prefix", mem), a);
+    } else if (parameter(q, "uploads", mem)) {
+        create_upload(s, name, a);
+    } else if (reads && !*name) {
         list(s, q, a, mem);
     } else if (reads && s3_get(s, name)) {
         get(s3_get(s, name), q, a, mem);

@@ -5,6 +5,7 @@
 // no network; store.h adds those, and the faults.
 //
 // Like some real stores, it lists objects in no order, and may ignore the conditions of a write.
+// In its list of unfinished uploads, each is old.
 #pragma once
 
 #include "base/buf.h"
@@ -21,9 +22,20 @@ struct s3_object {
     int64_t note;           // for the owner's hooks
 };
 
+// A multipart upload that has not ended. Its parts may have any size.
+struct s3_upload {
+    char *name;
+    uint64_t id;
+    struct buf *parts; // by number, from 1
+    size_t parts_n;
+};
+
 struct s3 {
     struct s3_object *v; // by name
     size_t n, cap;
+    struct s3_upload *uploads;
+    size_t uploads_n, uploads_cap;
+    uint64_t uploads_begun;
 
     // Set by the owner.
     size_t page_max; // names in one response; 0: S3's 1,000

@@ -13,6 +13,7 @@
 enum {
     TEXT_BYTES_MAX = 8192,  // a session token has some kilobytes
     PREFIX_BYTES_MAX = 512, // S3 allows 1,024 for a whole name
+    PART_BYTES_MIN = 5 << 20,
 };
 
 // The values as they are written. What is derived from them goes into `r`.
@@ -41,6 +42,7 @@ static const struct ksetting store_keys[] = {
     KEY(TEXT, r.storage_class, "storage.s3.storage.class", "", 0, 0),
     KEY(LONG, r.call_timeout_ms, "storage.s3.api.call.timeout", "0", 0, INT64_MAX),
     KEY(LONG, r.attempt_timeout_ms, "storage.s3.api.call.attempt.timeout", "0", 0, INT64_MAX),
+    KEY(INT, r.part_bytes, "storage.s3.multipart.upload.part.size", "26214400", 1024, INT32_MAX),
     KEY(SECRET, r.key_id, "storage.aws.access.key.id", "", 0, 0),
     KEY(SECRET, r.secret_key, "storage.aws.secret.access.key", "", 0, 0),
     KEY(SECRET, r.token, "storage.aws.session.token", "", 0, 0),
@@ -75,7 +77,6 @@ static const char *const idle_keys[] = {"fetch.",
                                         "metrics.",
                                         "key.prefix.mask",
                                         "custom.metadata.fields.include",
-                                        "storage.s3.multipart.upload.part.size",
                                         "storage.s3.legacy.md5.plugin.enabled",
                                         "storage.overwrite.enabled",
                                         "encryption.key.pair",
@@ -272,42 +273,6 @@ static void check_objects(struct reader *x)
 
 // ---- S3
 
-static const char *variable(struct ksettings *s, const char *name)
-{
-    const char *value = s->variable ? s->variable(name) : NULL;
-    return arena_fmt(&s->mem, "%.*s", SLICE_ARG(slice_trim(slice_str(value ? value : ""))));
-}
-
-// The endpoint of one service, or else the common one.
-static const char *endpoint_variable(struct ksettings *s, const char *name)
-{
-    const char *url = variable(s, name);
-    return *url ? url : variable(s, "AWS_ENDPOINT_URL");
-}
-
-static struct kremote_variables read_variables(struct ksettings *s)
-{
-    return (struct kremote_variables){
-        .access_key_id = variable(s, "AWS_ACCESS_KEY_ID"),
-        .secret_access_key = variable(s, "AWS_SECRET_ACCESS_KEY"),
-        .session_token = variable(s, "AWS_SESSION_TOKEN"),
-        .web_identity_token_file = variable(s, "AWS_WEB_IDENTITY_TOKEN_FILE"),
-        .role_arn = variable(s, "AWS_ROLE_ARN"),
-        .role_session_name = variable(s, "AWS_ROLE_SESSION_NAME"),
-        .endpoint_url_sts = endpoint_variable(s, "AWS_ENDPOINT_URL_STS"),
-        .profile = variable(s, "AWS_PROFILE"),
-        .shared_credentials_file = variable(s, "AWS_SHARED_CREDENTIALS_FILE"),
-        .config_file = variable(s, "AWS_CONFIG_FILE"),
-        .container_credentials_relative_uri = variable(s, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
-        .container_credentials_full_uri = variable(s, "AWS_CONTAINER_CREDENTIALS_FULL_URI"),
-        .container_authorization_token = variable(s, "AWS_CONTAINER_AUTHORIZATION_TOKEN"),
-        .container_authorization_token_file = variable(s, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
-        .ec2_metadata_disabled = variable(s, "AWS_EC2_METADATA_DISABLED"),
-        .ec2_metadata_service_endpoint = variable(s, "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
-        .region = variable(s, "AWS_REGION"),
-        .home = variable(s, "HOME")};
-}
-
 #define LOWER  "abcdefghijklmnopqrstuvwxyz"
 #define UPPER  "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
@@ -321,7 +286,7 @@ static bool has_only(const char *text, const char *allowed)
 static const char *read_endpoint(struct reader *x)
 {
     struct kremote_settings *r = &x->v->r;
-    const char *url = *r->endpoint ? r->endpoint : endpoint_variable(x->s, "AWS_ENDPOINT_URL_S3");
+    const char *url = *r->endpoint ? r->endpoint : r->aws.endpoint_url_s3;
     size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
     size_t host = strcspn(url + scheme, ":/"), n = strlen(url);
     refuse_if(x, n && (!scheme || !host || !has_only(url, LOWER UPPER DIGITS "-._~:/[]%")),
@@ -334,15 +299,14 @@ static const char *read_endpoint(struct reader *x)
     return arena_fmt(&x->s->mem, "%.*s", (int)host, url + scheme);
 }
 
-// Amazon, Backblaze, Wasabi and Scaleway have hosts such as s3.eu-west-1.DOMAIN. Stores without
-// regions expect us-east-1.
+// Amazon, Backblaze, Wasabi and Scaleway have hosts such as s3.eu-west-1.DOMAIN.
 static const char *region_of(struct arena *mem, const char *host)
 {
     struct slice rest = slice_str(host), first = slice_cut(&rest, '.');
     struct slice second = slice_cut(&rest, '.');
     bool has_region = slice_eq_str(first, "s3") && rest.n && memchr(second.p, '-', second.n) &&
                       memchr(rest.p, '.', rest.n);
-    return has_region ? arena_fmt(mem, "%.*s", SLICE_ARG(second)) : "us-east-1";
+    return has_region ? arena_fmt(mem, "%.*s", SLICE_ARG(second)) : "";
 }
 
 static void read_address(struct reader *x)
@@ -350,7 +314,11 @@ static void read_address(struct reader *x)
     struct kremote_settings *r = &x->v->r;
     const char *host = read_endpoint(x);
     r->region = *r->region ? r->region : r->aws.region;
-    r->region = *r->region || !*host ? r->region : region_of(&x->s->mem, host);
+    r->region = *r->region ? r->region : region_of(&x->s->mem, host);
+    r->region = *r->region ? r->region : r->aws.profile_region;
+    r->region = *r->region || !*host ? r->region : "us-east-1"; // for stores without regions
+    const char *flaw = kaws_address_flaw(&r->aws, r->endpoint, r->region);
+    refuse_if(x, flaw, *r->endpoint ? "storage.s3.endpoint.url" : "storage.s3.region", flaw);
     refuse_if(x, !*r->region, "storage.s3.region",
               "must name the bucket's region, unless storage.s3.endpoint.url names its server");
     refuse_if(x, !has_only(r->region, LOWER UPPER DIGITS "-_"), "storage.s3.region",
@@ -370,6 +338,7 @@ static void read_credentials(struct reader *x)
 {
     static const char *const providers[] = {
         [KREMOTE_CHAIN] = PROVIDER "DefaultCredentialsProvider",
+        [KREMOTE_PROPERTIES] = PROVIDER "SystemPropertyCredentialsProvider",
         [KREMOTE_ENVIRONMENT] = PROVIDER "EnvironmentVariableCredentialsProvider",
         [KREMOTE_WEB_IDENTITY] = PROVIDER "WebIdentityTokenFileCredentialsProvider",
         [KREMOTE_PROFILE] = PROVIDER "ProfileCredentialsProvider",
@@ -384,7 +353,7 @@ static void read_credentials(struct reader *x)
     refuse_if(x, *name && strcmp(name, providers[r->provider]) != 0,
               "storage.aws.credentials.provider.class",
               "a Java class cannot be loaded; there are " PROVIDER
-              "DefaultCredentialsProvider, and the same with EnvironmentVariable, "
+              "DefaultCredentialsProvider, and the same with SystemProperty, EnvironmentVariable, "
               "WebIdentityTokenFile, Profile, Container, InstanceProfile or Anonymous");
     refuse_if(x, *r->key_id && !*r->secret_key, "storage.aws.access.key.id",
               "needs storage.aws.secret.access.key");
@@ -401,6 +370,11 @@ static void read_s3(struct reader *x)
 {
     enum { DAY_MS = 86400000 }; // longer timeouts are the same as none, and could overflow
     struct kremote_settings *r = &x->v->r;
+    x->has_failed = x->has_failed || kaws_settings_read(x->s, &r->aws, x->why);
+    if (x->has_failed) {
+        return;
+    }
+    r->attempts = kaws_attempts(&r->aws);
     read_address(x);
     read_credentials(x);
     refuse_if(x,
@@ -411,6 +385,12 @@ static void read_s3(struct reader *x)
               "must be a class whose objects can be read at once, such as STANDARD_IA");
     r->call_timeout_ms = r->call_timeout_ms < DAY_MS ? r->call_timeout_ms : DAY_MS;
     r->attempt_timeout_ms = r->attempt_timeout_ms < DAY_MS ? r->attempt_timeout_ms : DAY_MS;
+    if (r->part_bytes < PART_BYTES_MIN) {
+        buf_fmt(x->warnings,
+                "%sstorage.s3.multipart.upload.part.size is below 5242880, which most stores "
+                "refuse; then each large object is sent again in one request\n",
+                x->s->remote_store_keys);
+    }
     if (!r->checks_certificates) {
         buf_fmt(x->warnings,
                 "%sstorage.aws.certificate.check.enabled is false, so anybody on the network can "
@@ -429,7 +409,6 @@ static enum err read_store(struct reader *x)
     check_managers(x);
     read_keys(x, s->remote_store_keys, store_keys);
     read_keys(x, s->remote_list_keys, topic_keys);
-    r->aws = read_variables(s);
     r->topic_replicas_key =
         arena_fmt(&s->mem, "%sremote.log.metadata.topic.replication.factor", s->remote_list_keys);
     r->topic_min_isr = r->topic_min_isr < r->topic_replicas ? r->topic_min_isr : r->topic_replicas;

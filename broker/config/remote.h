@@ -4,35 +4,25 @@
 // and those of Kafka's list of segments behind "rlmm.config.". No text is NULL; "" is not set.
 #pragma once
 
-#include "broker/config/settings.h"
+#include "broker/config/aws.h"
 
 #define KREMOTE_LIST_TOPIC  "__remote_log_metadata"
 #define KREMOTE_LIST_CLIENT "reeve-tier" // the client id with which brokers read and write it
+#define KREMOTE_OWN_FOLDER  ".reeve/"    // behind key.prefix; it has all objects but the segments
 
 enum kremote_kind { KREMOTE_S3, KREMOTE_FOLDER };
 
 // Where credentials come from if the settings have neither keys nor a file:
 // storage.aws.credentials.provider.class.
 enum kremote_provider {
-    KREMOTE_CHAIN, // the first of the next five that has credentials
+    KREMOTE_CHAIN, // the first of the next six that has credentials
+    KREMOTE_PROPERTIES,
     KREMOTE_ENVIRONMENT,
     KREMOTE_WEB_IDENTITY,
     KREMOTE_PROFILE,
     KREMOTE_CONTAINER,
     KREMOTE_INSTANCE,
     KREMOTE_ANONYMOUS, // requests are not signed
-};
-
-// The program's environment. Each field is the variable AWS_ with its name in capitals.
-struct kremote_variables {
-    const char *access_key_id, *secret_access_key, *session_token;
-    const char *web_identity_token_file, *role_arn, *role_session_name, *endpoint_url_sts;
-    const char *profile, *shared_credentials_file, *config_file;
-    const char *container_credentials_relative_uri, *container_credentials_full_uri;
-    const char *container_authorization_token, *container_authorization_token_file;
-    const char *ec2_metadata_disabled, *ec2_metadata_service_endpoint;
-    const char *region;
-    const char *home; // HOME, without AWS_
 };
 
 struct kremote_settings {
@@ -48,8 +38,10 @@ struct kremote_settings {
     enum kremote_provider provider;
     const char *storage_class;
     int64_t call_timeout_ms, attempt_timeout_ms; // 0: not set
+    int attempts;                                // of a request; 0: not set
+    int64_t part_bytes;                          // of a multipart upload
     bool checks_certificates, checks_checksums;
-    struct kremote_variables aws;
+    struct kaws_settings aws;
 
     // The objects.
     const char *prefix;  // of every name; no slash is added

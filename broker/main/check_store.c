@@ -10,6 +10,7 @@
 
 struct probe {
     struct kbucket_call call;
+    struct env *env;
     const struct logger *log;
     const char *name;
     bool is_listed;
@@ -50,14 +51,24 @@ static enum err list(struct probe *p)
     return e || p->is_listed ? e : contradict(p, "is missing in the list");
 }
 
+// R2 takes one write a second for a name, and a write with a condition does not wait for that.
+static enum err put_if(struct probe *p, const char *etag)
+{
+    enum { PAUSE_MS = 1100 };
+    enum err e = kbucket_put_if(&p->call, p->name, SLICE_LIT(CONTENT), etag);
+    return e == ERR_IO && p->env->ops->delay(p->env, PAUSE_MS)
+               ? kbucket_put_if(&p->call, p->name, SLICE_LIT(CONTENT), etag)
+               : e;
+}
+
 // The owner of a prefix does not rely on conditions, so a store may ignore them.
 static enum err write_if(struct probe *p, const char *etag)
 {
-    enum err e = kbucket_put_if(&p->call, p->name, SLICE_LIT(CONTENT), etag);
+    enum err e = put_if(p, etag);
     if (e) {
         return e;
     }
-    e = kbucket_put_if(&p->call, p->name, SLICE_LIT(CONTENT), "");
+    e = put_if(p, "");
     if (e == ERR_OK) {
         log_warn(p->log,
                  "the store ignores the conditions of writes; it can be used, but take care "
@@ -77,6 +88,22 @@ static enum err delete_object(struct probe *p)
     return e == ERR_NOTFOUND ? ERR_OK : e ? e : contradict(p, "is still there");
 }
 
+static bool is_never_own(const char *prefix, const char *name)
+{
+    (void)prefix, (void)name;
+    return false;
+}
+
+static void list_uploads(struct probe *p)
+{
+    if (kbucket_abort_uploads(&p->call, p->name, 0, is_never_own)) {
+        log_warn(p->log,
+                 "the store does not list unfinished uploads; it can be used, but grant "
+                 "s3:ListBucketMultipartUploads, or let a lifecycle rule remove them: %s",
+                 p->call.why);
+    }
+}
+
 // After the write every step is tried, so that one run names all missing rights.
 static enum err try_all(struct probe *p)
 {
@@ -89,6 +116,7 @@ static enum err try_all(struct probe *p)
     failures += report(p, "list", list(p)) != ERR_OK;
     failures += report(p, "write with a condition", write_if(p, etag)) != ERR_OK;
     failures += report(p, "delete", delete_object(p)) != ERR_OK;
+    list_uploads(p);
     return failures ? ERR_INVALID : ERR_OK;
 }
 
@@ -101,9 +129,10 @@ enum err check_store(struct env *env, const struct ksettings *s)
     }
     struct arena mem = {0};
     struct kbucket *bucket = kbucket_new(env, s);
-    struct probe p = {.log = &env->log,
-                      .name = arena_fmt(&mem, "%s.reeve/probe-%016llx", s->remote->prefix,
-                                        (unsigned long long)env->seed)};
+    struct probe p = {.env = env,
+                      .log = &env->log,
+                      .name = arena_fmt(&mem, "%s" KREMOTE_OWN_FOLDER "probe-%016llx",
+                                        s->remote->prefix, (unsigned long long)env->seed)};
     kbucket_call_init(&p.call, bucket);
     enum err e = try_all(&p);
     if (e == ERR_OK) {

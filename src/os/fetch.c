@@ -294,6 +294,8 @@ static void explain(const struct exchange *x, CURLcode result, const char *error
         snprintf(why, TLS_WHY, "the request timed out after %d ms", (int)f->timeout_ms);
     } else if (result == CURLE_UNSUPPORTED_PROTOCOL && f->status / 100 == 3) {
         snprintf(why, TLS_WHY, "a redirection to another scheme is not followed");
+    } else if (f->proxy && strchr(f->proxy, '@') && strstr(error, "proxy syntax")) {
+        snprintf(why, TLS_WHY, "the address of the proxy is malformed"); // the error has its login
     } else {
         snprintf(why, TLS_WHY, "%s", *error ? error : curl.easy_strerror(result));
     }

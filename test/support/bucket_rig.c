@@ -68,6 +68,8 @@ void bucket_rig_init(struct bucket_rig *r, uint64_t seed)
                                      .token = "",
                                      .credentials_file = "",
                                      .storage_class = "",
+                                     .prefix = "p/",
+                                     .part_bytes = 25 << 20,
                                      .checks_certificates = true}};
     const char *unset = "";
     for (size_t at = 0; at < sizeof(r->set.aws); at += sizeof(unset)) {

@@ -6,13 +6,14 @@
 #include <stdio.h>
 
 #include "broker/outbound/bucket/backend.h"
-#include "sasl/md5.h"
 
 struct kbucket *kbucket_new(struct env *env, const struct ksettings *set)
 {
     must(set->remote);
-    return set->remote->kind == KREMOTE_FOLDER ? kbucket_folder_new(env, set->remote)
-                                               : kbucket_s3_new(env, set->remote);
+    struct kbucket *b = set->remote->kind == KREMOTE_FOLDER ? kbucket_folder_new(env, set->remote)
+                                                            : kbucket_s3_new(env, set->remote);
+    kpace_init(&b->pace);
+    return b;
 }
 
 void kbucket_free(struct kbucket **b)
@@ -23,6 +24,7 @@ void kbucket_free(struct kbucket **b)
     if ((*b)->ops->fini) {
         (*b)->ops->fini(*b);
     }
+    kpace_fini(&(*b)->pace);
     arena_fini(&(*b)->mem);
     mem_free(*b);
     *b = NULL;
@@ -36,6 +38,12 @@ const char *kbucket_name(const struct kbucket *b)
 void kbucket_call_init(struct kbucket_call *c, struct kbucket *b)
 {
     *c = (struct kbucket_call){.bucket = b, .wall = b->env->wall, .since = b->env->now};
+}
+
+void kbucket_set_rate(struct kbucket *b, int64_t rate)
+{
+    must(rate > 0);
+    b->pace.rate = rate;
 }
 
 // ---- for the kinds of stores
@@ -56,9 +64,33 @@ struct mono kbucket_now(const struct kbucket_call *c)
     return c->bucket->env->ops->clock(c->bucket->env);
 }
 
-struct wall kbucket_wall(const struct kbucket_call *c)
+struct wall kbucket_own_wall(const struct kbucket_call *c)
 {
     return (struct wall){c->wall.ms + mono_diff_ms(kbucket_now(c), c->since)};
+}
+
+struct wall kbucket_wall(const struct kbucket_call *c)
+{
+    return (struct wall){kbucket_own_wall(c).ms + c->bucket->skew_ms};
+}
+
+enum err kbucket_take(struct kbucket_call *c, const struct kbucket_body *body, uint64_t at,
+                      uint8_t *p, size_t n)
+{
+    if (c->is_paced) {
+        struct mono began = kbucket_now(c);
+        if (!kpace_wait(&c->bucket->pace, c->bucket->env, n, &c->is_cancelled)) {
+            return ERR_CLOSED;
+        }
+        c->paced_ns += kbucket_now(c).ns - began.ns;
+    }
+    return body->read(body->ctx, at, p, n);
+}
+
+enum err kbucket_read_slice(void *content, uint64_t at, uint8_t *p, size_t n)
+{
+    memcpy(p, ((const struct slice *)content)->p + at, n);
+    return ERR_OK;
 }
 
 void kbucket_md5(struct slice content, uint8_t md5[KBUCKET_MD5])
@@ -114,16 +146,10 @@ static enum err put(struct kbucket_call *c, const char *name, const struct kbuck
     return end(c, e, "write", name);
 }
 
-static enum err read_slice(void *content, uint64_t at, uint8_t *p, size_t n)
-{
-    memcpy(p, ((const struct slice *)content)->p + at, n);
-    return ERR_OK;
-}
-
 static enum err put_slice(struct kbucket_call *c, const char *name, struct slice content,
                           const char *etag)
 {
-    struct kbucket_body body = {.size = content.n, .read = read_slice, .ctx = &content};
+    struct kbucket_body body = {.size = content.n, .read = kbucket_read_slice, .ctx = &content};
     kbucket_md5(content, body.md5);
     return put(c, name, &body, etag);
 }
@@ -135,7 +161,10 @@ enum err kbucket_put(struct kbucket_call *c, const char *name, struct slice cont
 
 enum err kbucket_put_body(struct kbucket_call *c, const char *name, const struct kbucket_body *body)
 {
-    return put(c, name, body, NULL);
+    c->is_paced = true;
+    enum err e = put(c, name, body, NULL);
+    c->is_paced = false;
+    return e;
 }
 
 enum err kbucket_put_if(struct kbucket_call *c, const char *name, struct slice content,
@@ -184,4 +213,13 @@ enum err kbucket_list(struct kbucket_call *c, const char *prefix, kbucket_each *
     enum err e = begin(c, prefix);
     e = e ? e : c->bucket->ops->list(c, prefix, each, ctx);
     return end(c, e, "list", prefix);
+}
+
+enum err kbucket_abort_uploads(struct kbucket_call *c, const char *prefix, int64_t age_ms,
+                               kbucket_is_own *is_own)
+{
+    const struct kbucket_ops *ops = c->bucket->ops;
+    enum err e = begin(c, prefix);
+    e = e || !ops->abort_uploads ? e : ops->abort_uploads(c, prefix, age_ms, is_own);
+    return end(c, e, "remove unfinished uploads in", prefix);
 }

@@ -17,10 +17,9 @@ void ks3_credentials_init(struct ks3_credentials *k, const struct kremote_settin
     pthread_mutex_init(&k->renewal, NULL);
     pthread_mutex_init(&k->lock, NULL);
     k->is_fixed = *set->key_id || (set->provider == KREMOTE_ANONYMOUS && !*set->credentials_file);
-    if (!k->is_fixed) {
-        ks3_providers_init(&k->providers, set, mem);
-    } else if (*set->key_id && !ks3_keys_set(&k->keys, slice_str(set->key_id),
-                                             slice_str(set->secret_key), slice_str(set->token))) {
+    ks3_providers_init(&k->providers, set, mem);
+    if (*set->key_id && !ks3_keys_set(&k->keys, slice_str(set->key_id), slice_str(set->secret_key),
+                                      slice_str(set->token))) {
         k->err = ERR_DENIED;
     }
 }

@@ -14,7 +14,7 @@
 struct ks3_credentials {
     bool is_fixed; // `keys` and `err` never change, and no lock is needed
 
-    pthread_mutex_t renewal; // held during a renewal, and guards `providers`
+    pthread_mutex_t renewal; // held during a renewal, and guards providers.chosen
     struct ks3_providers providers;
 
     pthread_mutex_t lock; // guards the rest, and is never held during a request

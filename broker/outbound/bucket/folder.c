@@ -296,7 +296,7 @@ static enum err fill(const struct access *a, int fd, const struct kbucket_body *
         size_t n = body->size - at < room ? (size_t)(body->size - at) : room;
         if (a->c->is_cancelled) {
             e = ERR_CLOSED;
-        } else if (body->read(body->ctx, at, piece, n)) {
+        } else if (kbucket_take(a->c, body, at, piece, n)) {
             e = ERR_IO;
         } else {
             md5_add(&sum, slice_of(piece, n));
@@ -431,13 +431,13 @@ static enum err del(struct kbucket_call *c, const char *name)
 
 struct kbucket *kbucket_folder_new(struct env *env, const struct kremote_settings *set)
 {
-    static const struct kbucket_ops ops = {put, get, get_range, del, list, NULL};
+    static const struct kbucket_ops ops = {put, get, get_range, del, list, NULL, NULL};
     struct folder *f = mem_zalloc(sizeof(*f));
     struct slice root = slice_str(set->root);
     while (root.n > 1 && root.p[root.n - 1] == '/') {
         root.n--;
     }
-    f->bucket = (struct kbucket){.ops = &ops, .env = env};
+    f->bucket = (struct kbucket){.ops = &ops, .env = env, .part_bytes = UINT64_MAX};
     f->bucket.name = arena_fmt(&f->bucket.mem, "%.*s", SLICE_ARG(root));
     f->incoming = arena_fmt(&f->bucket.mem, "%s/" INCOMING, f->bucket.name);
     f->serial = env->salt;

@@ -4,48 +4,39 @@
 #include <strings.h>
 
 #include "base/slice_text.h"
+#include "broker/config/aws_profile.h"
 #include "broker/outbound/bucket/keys_text.h"
 #include "broker/outbound/bucket/response.h"
 
 enum {
     TEXT_BYTES_MAX = 1024 * 1024, // of a file or a response
     STS_TIMEOUT_MS = 10 * 1000,
-    NEARBY_TIMEOUT_MS = 2000 // for the services of the machine itself
+    NEARBY_TIMEOUT_MS = 2000 // for the services of the machine itself, unless it is set
 };
 
 // One renewal. A provider returns ERR_NOTFOUND if it is not configured.
 struct inquiry {
     const struct ks3_providers *p;
-    const struct kremote_variables *aws;
+    const struct kaws_settings *aws;
     struct kbucket_call *c;
     struct ks3_keys *keys;
     struct buf *why;
     struct buf text; // the last file or response
+    int status;      // of that response
     struct arena mem;
 };
-
-const char *ks3_amazon_url(const char *service, const char *region, struct arena *mem)
-{
-    const char *domain = strncmp(region, "cn-", 3) == 0     ? "com.cn"
-                         : strncmp(region, "eusc-", 5) == 0 ? "eu"
-                                                            : "com";
-    return arena_fmt(mem, "https://%s.%s.amazonaws.%s", service, region, domain);
-}
 
 void ks3_providers_init(struct ks3_providers *p, const struct kremote_settings *set,
                         struct arena *mem)
 {
-    const char *texts[sizeof(set->aws) / sizeof(const char *)]; // the struct has nothing else
-    memcpy(texts, &set->aws, sizeof(texts));
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        texts[i] = arena_fmt(mem, "%s", texts[i]);
-    }
-    memcpy(&p->aws, texts, sizeof(texts));
+    kaws_settings_copy(&p->aws, &set->aws, mem);
     p->file = arena_fmt(mem, "%s", set->credentials_file);
     p->chosen = set->provider;
-    p->sts_url = *p->aws.endpoint_url_sts
-                     ? p->aws.endpoint_url_sts
-                     : ks3_amazon_url("sts", *p->aws.region ? p->aws.region : set->region, mem);
+    p->sts_url = kaws_sts_url(&p->aws, set->region, mem);
+    if (*p->aws.key_store && strncmp(set->endpoint, "http:", 5) != 0) {
+        p->stores = (struct env_stores){.key_store = p->aws.key_store,
+                                        .key_password = p->aws.key_store_password};
+    }
 }
 
 // ---- files and requests
@@ -79,8 +70,10 @@ static enum err ask(struct inquiry *q, const char *service, struct env_fetch *f)
     struct env *env = q->c->bucket->env;
     struct buf why = {0};
     f->bytes_max = TEXT_BYTES_MAX;
+    f->stores = q->p->stores;
     f->cancel = &q->c->is_cancelled;
     enum err e = env->ops->fetch(env, f, &why);
+    q->status = f->status;
     if (e) {
         buf_fmt(q->why, "%s gives no credentials: %.*s", service, SLICE_ARG(buf_slice(&why)));
         e = ERR_IO;
@@ -98,13 +91,6 @@ static enum err ask(struct inquiry *q, const char *service, struct env_fetch *f)
     return e;
 }
 
-static enum err read_nothing(void *ctx, uint64_t at, uint8_t *p, size_t n)
-{
-    (void)ctx, (void)at;
-    memset(p, 0, n);
-    return ERR_OK;
-}
-
 // A proxy would see the credentials, or ask the service of its own machine. The header is left out
 // if its value is empty.
 static enum err ask_nearby(struct inquiry *q, const char *service, const char *method,
@@ -114,12 +100,13 @@ static enum err ask_nearby(struct inquiry *q, const char *service, const char *m
         buf_fmt(q->why, "the token for %s has several lines", service);
         return ERR_DENIED;
     }
+    int32_t ms = kaws_ms(q->aws->metadata_service_timeout);
     struct env_fetch f = {
         .url = url,
         .method = method,
         .headers = slice_str(*value ? arena_fmt(&q->mem, "%s: %s\n", header, value) : ""),
-        .upload = {.read = strcmp(method, "PUT") == 0 ? read_nothing : NULL},
-        .timeout_ms = NEARBY_TIMEOUT_MS,
+        .upload = {.read = strcmp(method, "PUT") == 0 ? kbucket_read_slice : NULL},
+        .timeout_ms = ms ? ms : NEARBY_TIMEOUT_MS,
         .proxy = ""};
     return ask(q, service, &f);
 }
@@ -132,6 +119,17 @@ static enum err from_file(struct inquiry *q)
     return load(q, path)
                ? ERR_DENIED
                : accept_keys(q, ks3_keys_from_properties(buf_slice(&q->text), q->keys), path);
+}
+
+static enum err from_properties(struct inquiry *q)
+{
+    if (!*q->aws->property_key_id && !*q->aws->property_secret_key) {
+        return ERR_NOTFOUND;
+    }
+    bool ok =
+        ks3_keys_set(q->keys, slice_str(q->aws->property_key_id),
+                     slice_str(q->aws->property_secret_key), slice_str(q->aws->property_token));
+    return accept_keys(q, ok, "-Daws.accessKeyId and -Daws.secretAccessKey of KAFKA_OPTS");
 }
 
 static enum err from_environment(struct inquiry *q)
@@ -165,6 +163,7 @@ static enum err from_web_identity(struct inquiry *q)
     struct env_fetch f = {.url = q->p->sts_url,
                           .method = "POST",
                           .form = (const char *)form.p,
+                          .proxy = kaws_proxy(q->aws, q->p->sts_url, &q->mem),
                           .timeout_ms = STS_TIMEOUT_MS};
     enum err e = ask(q, "STS", &f);
     buf_fini(&form);
@@ -173,27 +172,26 @@ static enum err from_web_identity(struct inquiry *q)
                            "the response of STS");
 }
 
-// Both files are read as one text, in which the later value of a key counts.
+// The chain passes over a profile that says nothing about credentials, such as one with a region.
 static enum err from_profile(struct inquiry *q)
 {
     const char *name = *q->aws->profile ? q->aws->profile : "default";
-    const char *const given[] = {q->aws->config_file, q->aws->shared_credentials_file};
-    const char *const usual[] = {"config", "credentials"};
     struct buf both = {0};
     enum err e = ERR_OK;
-    for (size_t i = 0; i < 2 && !e; i++) {
-        const char *path =
-            *given[i] ? given[i] : arena_fmt(&q->mem, "%s/.aws/%s", q->aws->home, usual[i]);
-        e = *given[i] || *q->aws->home ? load(q, path) : ERR_NOTFOUND;
+    for (int i = 0; i < KAWS_FILES && !e; i++) {
+        bool is_given;
+        const char *path = kaws_file(q->aws, i, &is_given, &q->mem);
+        e = path ? load(q, path) : ERR_NOTFOUND;
         buf_put_slice(&both, e ? SLICE_NULL : buf_slice(&q->text));
         // A program often inherits a HOME that it cannot enter, or one that is no folder.
-        if (e == ERR_NOTFOUND || (!*given[i] && (e == ERR_DENIED || e == ERR_IO))) {
+        if (e == ERR_NOTFOUND || (!is_given && (e == ERR_DENIED || e == ERR_IO))) {
             buf_clear(q->why);
             e = ERR_OK;
         }
-        buf_fmt(&both, "\n[]\n");
+        buf_fmt(&both, KAWS_PROFILE_JOINT);
     }
     e = e ? ERR_DENIED : ks3_keys_from_profile(buf_slice(&both), name, q->keys);
+    bool is_missing = *q->aws->profile && !kaws_profile_exists(buf_slice(&both), name);
     buf_fini(&both);
     if (e == ERR_UNSUPPORTED) {
         buf_fmt(q->why,
@@ -202,7 +200,7 @@ static enum err from_profile(struct inquiry *q)
                 name);
         return ERR_DENIED;
     }
-    if (e == ERR_MALFORMED || (e == ERR_NOTFOUND && *q->aws->profile)) {
+    if (e == ERR_MALFORMED || (e == ERR_NOTFOUND && is_missing)) {
         return accept_keys(q, false, arena_fmt(&q->mem, "the profile %s", name));
     }
     return e;
@@ -230,7 +228,8 @@ static enum err from_container(struct inquiry *q)
     const char *service = "the container's service", *url = q->aws->container_credentials_full_uri;
     const char *token = q->aws->container_authorization_token;
     if (*q->aws->container_credentials_relative_uri) {
-        url = arena_fmt(&q->mem, "http://169.254.170.2%s",
+        const char *base = q->aws->container_service_endpoint;
+        url = arena_fmt(&q->mem, "%s%s", *base ? base : "http://169.254.170.2",
                         q->aws->container_credentials_relative_uri);
     }
     if (!*url) {
@@ -251,22 +250,31 @@ static enum err from_container(struct inquiry *q)
                            "the response of the container's service");
 }
 
-// Only version 2 of the service is used, which needs a token.
+// Java: InstanceProfileCredentialsProvider. Version 2 of the service needs a token. With a hop
+// limit of 1, that never reaches a container, and version 1 works without it.
 static enum err from_instance(struct inquiry *q)
 {
-    if (strcasecmp(q->aws->ec2_metadata_disabled, "true") == 0) {
+    if (kaws_is_true(q->aws->ec2_metadata_disabled)) {
         return ERR_NOTFOUND;
     }
     const char *service = "the instance's metadata service", *header = "x-aws-ec2-metadata-token";
     const char *given = q->aws->ec2_metadata_service_endpoint;
-    const char *base = arena_fmt(&q->mem, "%s%slatest", *given ? given : "http://169.254.169.254",
+    bool is_ipv6 = strcasecmp(q->aws->ec2_metadata_service_endpoint_mode, "IPv6") == 0;
+    const char *usual = is_ipv6 ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
+    const char *base = arena_fmt(&q->mem, "%s%slatest", *given ? given : usual,
                                  slice_ends_with(slice_str(given), "/") ? "" : "/");
     const char *roles = arena_fmt(&q->mem, "%s/meta-data/iam/security-credentials/", base);
     enum err e = ask_nearby(q, service, "PUT", arena_fmt(&q->mem, "%s/api/token", base),
                             "x-aws-ec2-metadata-token-ttl-seconds", "60");
-    const char *token = trimmed_text(q);
+    const char *token = e ? "" : trimmed_text(q);
+    if (e && q->status != 400 && !kaws_is_true(q->aws->ec2_metadata_v1_disabled)) {
+        buf_clear(q->why);
+        e = ERR_OK;
+    }
     e = e ? e : ask_nearby(q, service, "GET", roles, header, token);
     if (e) {
+        buf_fmt(q->why, "%s",
+                q->status == 401 ? ", as in a container without a hop limit of 2" : "");
         return e;
     }
     const char *role = trimmed_text(q);
@@ -280,11 +288,11 @@ static enum err from_instance(struct inquiry *q)
 static enum err from_chain(struct inquiry *q, enum kremote_provider *chosen)
 {
     static enum err (*const providers[])(struct inquiry *) = {
-        [KREMOTE_ENVIRONMENT] = from_environment, [KREMOTE_WEB_IDENTITY] = from_web_identity,
-        [KREMOTE_PROFILE] = from_profile,         [KREMOTE_CONTAINER] = from_container,
-        [KREMOTE_INSTANCE] = from_instance,
+        [KREMOTE_PROPERTIES] = from_properties,     [KREMOTE_ENVIRONMENT] = from_environment,
+        [KREMOTE_WEB_IDENTITY] = from_web_identity, [KREMOTE_PROFILE] = from_profile,
+        [KREMOTE_CONTAINER] = from_container,       [KREMOTE_INSTANCE] = from_instance,
     };
-    for (int i = KREMOTE_ENVIRONMENT; i <= KREMOTE_INSTANCE; i++) {
+    for (int i = KREMOTE_PROPERTIES; i <= KREMOTE_INSTANCE; i++) {
         enum err e = *chosen == KREMOTE_CHAIN || (int)*chosen == i ? providers[i](q) : ERR_NOTFOUND;
         if (!e) {
             *chosen = (enum kremote_provider)i;

@@ -14,7 +14,8 @@ struct ks3_providers {
     const char *file; // "": none
     enum kremote_provider chosen;
     const char *sts_url;
-    struct kremote_variables aws;
+    struct kaws_settings aws;
+    struct env_stores stores; // of all requests, also those to the store
 };
 
 // The texts of the settings are copied to `mem`.
@@ -23,4 +24,3 @@ void ks3_providers_init(struct ks3_providers *p, const struct kremote_settings *
 // It blocks. After ERR_DENIED or ERR_IO, `why` has a sentence without secrets.
 must_check enum err ks3_providers_ask(struct ks3_providers *p, struct kbucket_call *c,
                                       struct ks3_keys *keys, struct buf *why);
-const char *ks3_amazon_url(const char *service, const char *region, struct arena *mem);

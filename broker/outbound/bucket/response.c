@@ -4,6 +4,7 @@
 // attributes, and text never contains a "<".
 #include "broker/outbound/bucket/response.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/hex.h"
@@ -48,6 +49,67 @@ bool ks3_range_parse(struct slice content_range, struct ks3_range *r)
             (slice_number(rest, INT64_MAX, &r->total) && r->last < r->total));
 }
 
+// ---- times
+
+// Reads the end of a time: "Z", or an offset such as "-08:00".
+static bool parse_zone(struct slice text, int64_t *minutes)
+{
+    enum { LETTERS = 6 };
+    int64_t hours;
+    *minutes = 0;
+    if (text.n < LETTERS || slice_ends_with(text, "Z")) {
+        return slice_ends_with(text, "Z");
+    }
+    uint8_t sign = text.p[text.n - LETTERS];
+    text = slice_skip(text, text.n - LETTERS + 1);
+    if (!slice_number(slice_cut(&text, ':'), 23, &hours) || !slice_number(text, 59, minutes)) {
+        return false;
+    }
+    *minutes = (sign == '-' ? -1 : 1) * (hours * 60 + *minutes);
+    return sign == '-' || sign == '+';
+}
+
+bool ks3_time_parse(struct slice text, struct wall *t)
+{
+    static const struct {
+        char after;
+        int64_t max;
+    } fields[] = {{'-', 9999}, {'-', 12}, {'T', 31}, {':', 23}, {':', 59}};
+    int64_t v[5], second, zone;
+    for (size_t i = 0; i < 5; i++) {
+        if (!text.n || !slice_number(slice_cut(&text, fields[i].after), fields[i].max, &v[i])) {
+            return false;
+        }
+    }
+    if (text.n < 3 || !slice_number(slice_head(text, 2), 60, &second) || v[0] <= 1971 ||
+        !parse_zone(text, &zone)) {
+        return false;
+    }
+    // Years are counted from March, as in calendar_of().
+    int64_t year = v[0] - (v[1] <= 2), month = (v[1] + 9) % 12;
+    int64_t day =
+        year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + v[2] - 1 - 719468;
+    t->ms = (((day * 24 + v[3]) * 60 + v[4] - zone) * 60 + second) * 1000;
+    return true;
+}
+
+bool ks3_date_parse(struct slice text, struct wall *t)
+{
+    static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+    (void)slice_cut(&text, ' ');
+    struct slice day = slice_cut(&text, ' '), month = slice_cut(&text, ' ');
+    struct slice year = slice_cut(&text, ' '), time = slice_cut(&text, ' ');
+    for (size_t i = 0; i < 12 && slice_eq_str(text, "GMT"); i++) {
+        if (slice_eq(month, slice_of(months + 3 * i, 3))) {
+            char iso[64];
+            snprintf(iso, sizeof(iso), "%.*s-%zu-%.*sT%.*sZ", SLICE_ARG(year), i + 1,
+                     SLICE_ARG(day), SLICE_ARG(time));
+            return ks3_time_parse(slice_str(iso), t);
+        }
+    }
+    return false;
+}
+
 // ---- XML
 
 // Moves *rest behind the next tag, and returns the text before it. Null: there is no such tag.
@@ -70,6 +132,11 @@ static struct slice take_until(struct slice *rest, const char *opening, const ch
 static struct slice take_element(struct slice *rest, const char *name)
 {
     return take_until(rest, "<", name).p ? take_until(rest, "</", name) : SLICE_NULL;
+}
+
+bool ks3_has_element(struct slice xml, const char *name)
+{
+    return take_until(&xml, "</", name).p;
 }
 
 // Servers escape only characters of ASCII. -1: it is another entity.
@@ -115,9 +182,10 @@ struct slice ks3_element(struct slice xml, const char *name, struct arena *mem)
 
 #define RENEW  "the credentials have expired"
 #define REGION "the bucket is in another region; check storage.s3.region and the endpoint"
+#define CLOCK  "this clock differs from the store's; set it"
 #define FULL   "the store is full"
 #define RIGHTS "a right is missing; without s3:ListBucket, the object may be missing"
-#define LARGE  "the store or its proxy takes no object of this size; raise that limit"
+#define LARGE  "the store or its proxy takes no request of this size; raise that limit"
 
 // The first row that matches counts. A row without a code matches by its status.
 static const struct {
@@ -128,13 +196,16 @@ static const struct {
     const char *why; // NULL: the store's message
 } refusals[] = {
     {"NoSuchKey", 0, ERR_NOTFOUND, false, "there is no such object"},
+    {"NoSuchUpload", 0, ERR_NOTFOUND, false, "the upload has ended or was aborted"},
     {"NoSuchBucket", 0, ERR_DENIED, false, "there is no such bucket; create it"},
     {"ExpiredToken", 0, ERR_DENIED, true, RENEW},
     {"TokenRefreshRequired", 0, ERR_DENIED, true, RENEW},
     {"InvalidToken", 0, ERR_DENIED, true, "the store does not accept the session token"},
     {"InvalidAccessKeyId", 0, ERR_DENIED, true, "the store does not know the access key"},
     {"SignatureDoesNotMatch", 0, ERR_DENIED, true, "the secret key is wrong"},
-    {"RequestTimeTooSkewed", 0, ERR_DENIED, false, "this clock differs from the store's; set it"},
+    {"RequestTimeTooSkewed", 0, ERR_DENIED, false, CLOCK},
+    {"RequestExpired", 0, ERR_DENIED, false, CLOCK},
+    {"RequestInTheFuture", 0, ERR_DENIED, false, CLOCK},
     {"AuthorizationHeaderMalformed", 0, ERR_DENIED, false, REGION},
     {"IllegalLocationConstraintException", 0, ERR_DENIED, false, REGION},
     {"InvalidObjectState", 0, ERR_DENIED, false, "the object is archived; restore it"},
@@ -174,6 +245,8 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
             break;
         }
     }
+    r.blames_clock = r.why && strcmp(r.why, CLOCK) == 0;
+    r.is_unsupported = status == 501 || (status == 400 && slice_eq_str(code, "NotImplemented"));
     struct slice region = ks3_header(head, "x-amz-bucket-region");
     region = region.n ? region : ks3_element(body, "Region", mem);
     if (r.why && strcmp(r.why, REGION) == 0 && region.n) {
@@ -229,4 +302,17 @@ bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, str
         }
     }
     return true;
+}
+
+bool ks3_next_upload(struct slice *rest, struct arena *mem, struct ks3_upload *u)
+{
+    for (struct slice xml; (xml = take_element(rest, "Upload")).p;) {
+        u->name = (const char *)ks3_element(xml, "Key", mem).p;
+        u->id = (const char *)ks3_element(xml, "UploadId", mem).p;
+        if (u->name && *u->name && u->id && *u->id &&
+            ks3_time_parse(ks3_element(xml, "Initiated", mem), &u->began)) {
+            return true;
+        }
+    }
+    return false;
 }

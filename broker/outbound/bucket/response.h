@@ -6,12 +6,20 @@
 #include "base/arena.h"
 #include "broker/outbound/bucket/backend.h"
 
+enum { KS3_PAGE_BYTES_MAX = 8 * 1024 * 1024 }; // 1,000 of the longest names, all bytes encoded
+
 // The value of a header in env_fetch.head. Null: it is missing.
 struct slice ks3_header(struct slice head, const char *name);
 // The text of the first element with this name, with its entities decoded. Null: there is none.
 struct slice ks3_element(struct slice xml, const char *name, struct arena *mem);
+bool ks3_has_element(struct slice xml, const char *name); // whole, and perhaps with attributes
 // Text from a server, cut and made fit for a line of the log.
 const char *ks3_printable(struct slice text, struct arena *mem);
+
+// Reads "2030-01-02T03:04:05", with any fraction of a second, and a zone.
+bool ks3_time_parse(struct slice text, struct wall *t);
+// Reads "Wed, 02 Jan 2030 03:04:05 GMT".
+bool ks3_date_parse(struct slice text, struct wall *t);
 
 struct ks3_range {
     int64_t first, last;
@@ -20,10 +28,11 @@ struct ks3_range {
 
 bool ks3_range_parse(struct slice content_range, struct ks3_range *r);
 
-// What a status other than 2xx means.
+// What a status other than 2xx means, or a success without its result.
 struct ks3_refusal {
     enum err err;    // one of bucket.h, or ERR_CUT: the range begins behind the object
     bool needs_keys; // other credentials may help
+    bool blames_clock, is_unsupported;
     const char *why;
     bool is_from_store; // it has a code of S3, so the request is not still under way behind a proxy
 };
@@ -45,3 +54,11 @@ struct ks3_page {
 
 // False: the text is no whole page, or has a name without the prefix.
 bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, struct ks3_page *page);
+
+struct ks3_upload {
+    const char *name, *id; // neither is empty
+    struct wall began;
+};
+
+// Takes the next usable entry of a response to ListMultipartUploads. False: there is none.
+bool ks3_next_upload(struct slice *rest, struct arena *mem, struct ks3_upload *u);

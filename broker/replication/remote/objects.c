@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A store wants the size and the MD5 of an object before its first byte. So an upload goes through
-// the file twice: the first pass checks the batches and sums the object, and the second sends it.
+// A store wants the size and the MD5 of each part before its first byte. So an upload goes through
+// the file twice: the first pass checks the batches and sums the parts, and the second sends them.
 // If the disk gives other bytes the second time, the store refuses them.
 #include "broker/replication/remote/objects.h"
 
@@ -14,7 +14,6 @@
 #include "base/hash.h"
 #include "broker/storage/batch/codec.h"
 #include "broker/storage/tier/outline.h"
-#include "sasl/md5.h"
 
 enum { PIECE_BYTES = 64 * 1024, OLD_SUM_AT = 12, OLD_SUMMED_AT = 16 };
 
@@ -166,13 +165,11 @@ static void choose_chunks(struct upload *u, struct arena *mem)
     }
 }
 
-static enum err survey(struct upload *u, struct kbucket_body *body)
+static enum err survey(struct upload *u, struct kbucket_sum *sum)
 {
     const struct ktier_record *r = &u->from->segment;
     struct check k = {.next = r->start, .last = r->last, .epochs = &u->epochs};
     size_t piece_bytes = u->chunk_ends ? u->manifest.chunk_bytes : PIECE_BYTES;
-    struct md5 md5;
-    md5_init(&md5);
     for (size_t i = 0; i * piece_bytes < (size_t)r->size; i++) {
         if (u->call->is_cancelled) {
             snprintf(u->call->why, sizeof(u->call->why), "The upload was cancelled");
@@ -185,12 +182,10 @@ static enum err survey(struct upload *u, struct kbucket_body *body)
         if (!u->from->keeps_damage && !check_piece(&k, buf_slice(&u->plain))) {
             break;
         }
-        struct slice sent = buf_slice(u->chunk_ends ? &u->packed : &u->plain);
-        md5_add(&md5, sent);
+        kbucket_sum_add(sum, buf_slice(u->chunk_ends ? &u->packed : &u->plain));
         give_way();
-        body->size += sent.n;
         if (u->chunk_ends) {
-            u->chunk_ends[i] = body->size;
+            u->chunk_ends[i] = sum->size;
         }
     }
     if (!u->from->keeps_damage && k.at != (uint64_t)r->size) {
@@ -200,7 +195,6 @@ static enum err survey(struct upload *u, struct kbucket_body *body)
         u->from->is_damaged = true;
         return ERR_CORRUPT;
     }
-    md5_end(&md5, body->md5);
     return ERR_OK;
 }
 
@@ -232,10 +226,14 @@ static enum err read_body(void *ctx, uint64_t at, uint8_t *p, size_t n)
 static enum err put_log(struct upload *u, const char *object)
 {
     struct kbucket_body body = {.read = read_body, .ctx = u};
-    enum err e = survey(u, &body);
+    struct kbucket_sum sum;
+    kbucket_sum_init(&sum, u->call, (uint64_t)u->from->segment.size);
+    enum err e = survey(u, &sum);
     if (!e) {
+        kbucket_sum_end(&sum, &body);
         e = kbucket_put_body(u->call, object, &body);
     }
+    kbucket_sum_fini(&sum);
     if (e && u->read_error) {
         snprintf(u->call->why, sizeof(u->call->why), "The file %.400s cannot be read: %s",
                  u->from->log->path, err_text(u->read_error));

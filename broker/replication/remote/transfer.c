@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "broker/config/remote.h"
+
 enum { OTHER_THREADS = 10 };
 
 void ktransfers_init(struct ktransfers *all, struct kloop *loop, const struct ksettings *set,
@@ -53,12 +55,20 @@ static void start_waiting(struct ktransfers *all, enum ktransfer_kind kind)
     }
 }
 
+// Kafka's key can change at any time.
+void ktransfers_run(struct ktransfers *all)
+{
+    int64_t kafkas = all->set->remote_copy_rate, plugins = all->set->remote->copy_rate;
+    kbucket_set_rate(all->bucket, kafkas < plugins ? kafkas : plugins);
+}
+
 void ktransfer_begin(struct ktransfers *all, struct ktransfer *t)
 {
     must(t->run);
     must(t->done);
     bool is_bulk = t->kind == KTRANSFER_COPY || t->kind == KTRANSFER_READ;
     t->job = (struct env_job){.run = run, .owner = all, .weight = is_bulk};
+    ktransfers_run(all);
     kbucket_call_init(&t->call, all->bucket);
     t->call.is_cancelled = kloop_is_stopping(all->loop);
     TAILQ_INSERT_TAIL(&all->kinds[t->kind].waiting, t, link);

@@ -43,6 +43,7 @@ struct ktransfers {
 void ktransfers_init(struct ktransfers *all, struct kloop *loop, const struct ksettings *set,
                      struct kbucket *bucket);
 void ktransfer_begin(struct ktransfers *all, struct ktransfer *t);
+void ktransfers_run(struct ktransfers *all);                                       // in each round
 bool ktransfers_have_room(const struct ktransfers *all, enum ktransfer_kind kind); // for one more
 int64_t ktransfers_max(const struct ktransfers *all, enum ktransfer_kind kind);
 void ktransfer_cancel(struct ktransfer *t);     // `done` follows soon, perhaps with a success

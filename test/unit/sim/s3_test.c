@@ -100,10 +100,34 @@ static void pages_list_each_object_once_while_objects_are_deleted(void **state)
     s3_fini(&s);
 }
 
+static void an_upload_in_parts_is_no_object_until_its_end(void **state)
+{
+#define UPLOAD     ROOT "/a?uploadId=1%2B%2F%3D"
+#define PARTS      "<Part><PartNumber>1</PartNumber><ETag>" TAG_OF_ABC "</ETag></Part>"
+#define ALL(parts) "<CompleteMultipartUpload>" parts "</CompleteMultipartUpload>"
+    (void)state;
+    struct s3 s = {0};
+    assert_int_equal(ask(&s, "POST", ROOT "/a?uploads=", "", ""), 200);
+    assert_non_null(strstr(body, "<UploadId>1+/=<"));
+    assert_int_equal(ask(&s, "PUT", UPLOAD "&partNumber=1", "content-md5: " MD5_OF_ABC "\n", "abd"),
+                     400);
+    assert_int_equal(ask(&s, "PUT", UPLOAD "&partNumber=1", "", "abc"), 200);
+    assert_int_equal(ask(&s, "POST", UPLOAD, "", ALL(PARTS PARTS)), 200);
+    assert_non_null(strstr(body, "<Code>InvalidPart</Code>"));
+    assert_null(s3_get(&s, "a"));
+    assert_int_equal(ask(&s, "GET", ROOT "?prefix=a&uploads=", "", ""), 200);
+    assert_non_null(strstr(body, "<Key>a</Key>"));
+    assert_int_equal(ask(&s, "POST", UPLOAD, "", ALL(PARTS)), 200);
+    assert_true(slice_eq_str(buf_slice(&s3_get(&s, "a")->bytes), "abc"));
+    assert_int_equal(ask(&s, "DELETE", UPLOAD, "", ""), 404);
+    s3_fini(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_is_written_read_and_deleted),
+        cmocka_unit_test(an_upload_in_parts_is_no_object_until_its_end),
         cmocka_unit_test(conditions_hold_unless_they_are_ignored),
         cmocka_unit_test(pages_list_each_object_once_while_objects_are_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -106,6 +106,11 @@ static void each_provider_comes_before_the_later_ones(void **state)
     bucket_rig_open(r);
     expect_key(r, "variable");
 
+    r->set.aws.property_key_id = "property";
+    r->set.aws.property_secret_key = "hush";
+    bucket_rig_open(r);
+    expect_key(r, "property");
+
     r->set.provider = KREMOTE_PROFILE;
     bucket_rig_open(r);
     expect_key(r, "profile");
@@ -307,6 +312,52 @@ static void a_file_is_read_again(void **state)
     assert_true(bucket_rig_sent(r, 0, "x-amz-security-token: t\n"));
 }
 
+static void a_profile_with_only_a_region_is_passed_over(void **state)
+{
+    struct bucket_rig *r = *state;
+    r->set.aws.profile = "ops";
+    r->set.aws.config_file = "/config";
+    plant(r, "/config", "[profile ops]\nregion = eu-west-1\n");
+    use_container(r);
+    bucket_rig_reply(r, 200, "", JSON("container", IN_ONE_HOUR));
+    expect_key(r, "container");
+
+    plant(r, "/config",
+          "[profile ops]\ncredential_process=x\naws_access_key_id=a\naws_secret_access_key=hush\n");
+    bucket_rig_open(r);
+    expect_failure(r, ERR_DENIED, "not supported");
+}
+
+static void without_a_token_the_instance_is_asked_in_the_old_way(void **state)
+{
+    struct bucket_rig *r = *state;
+    drop_keys(r);
+    r->set.aws.ec2_metadata_disabled = "";
+    r->set.aws.ec2_metadata_service_endpoint_mode = "ipv6";
+    r->set.aws.metadata_service_timeout = "0.25";
+    bucket_rig_open(r);
+    bucket_rig_reply(r, 0, "", "");
+    bucket_rig_reply(r, 200, "", "role");
+    bucket_rig_reply(r, 200, "", JSON("instance", IN_ONE_HOUR));
+    expect_key(r, "instance");
+    assert_true(bucket_rig_sent(r, 1, "GET http://[fd00:ec2::254]/latest/"));
+    assert_true(bucket_rig_sent(r, 1, "timeout 250\ndirect\nauthorization: none"));
+
+    bucket_rig_open(r);
+    bucket_rig_reply(r, 0, "", "");
+    bucket_rig_reply(r, 401, "", "");
+    expect_failure(r, ERR_DENIED, "hop limit of 2");
+
+    bucket_rig_open(r);
+    bucket_rig_reply(r, 400, "", "");
+    expect_failure(r, ERR_DENIED, "gives no credentials (400)");
+
+    r->set.aws.ec2_metadata_v1_disabled = "true";
+    bucket_rig_open(r);
+    bucket_rig_reply(r, 0, "", "");
+    expect_failure(r, ERR_DENIED, "the connection broke");
+}
+
 static int set_up(void **state)
 {
     *state = mem_alloc(sizeof(struct bucket_rig));
@@ -342,6 +393,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(refused_keys_are_replaced_within_the_call, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_file_is_read_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_profile_with_only_a_region_is_passed_over, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(without_a_token_the_instance_is_asked_in_the_old_way,
+                                        set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -148,6 +148,11 @@ static void a_condition_takes_the_form_that_the_store_knows(void **state)
     bucket_rig_reply(r, 200, TAGGED, "");
     assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, ""), ERR_OK);
     assert_false(bucket_rig_sent(r, 0, "match"));
+
+    bucket_rig_reply(r, 400, "", ERROR("NotImplemented"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, ""), ERR_OK);
+    assert_false(bucket_rig_sent(r, 0, "match"));
 }
 
 static enum err read_zeros(void *ctx, uint64_t at, uint8_t *p, size_t n)
@@ -373,6 +378,53 @@ static void a_wrong_page_is_no_short_list(void **state)
     expect_list(r, ERR_CORRUPT, "");
 }
 
+static void a_throttled_write_waits_a_second_unless_it_has_a_condition(void **state)
+{
+    struct bucket_rig *r = *state;
+    struct mono began = r->f->env.now;
+    bucket_rig_reply(r, 429, "", "");
+    bucket_rig_reply(r, 200, TAGGED, "");
+    bucket_rig_reply(r, 429, "", ERROR("TooManyRequests"));
+    assert_int_equal(put_hello(r, "a"), ERR_OK);
+    assert_int_equal(kbucket_put_if(&r->call, "a", SLICE_NULL, ""), ERR_IO);
+    assert_in_range(mono_diff_ms(r->f->env.now, began), 1000, 1050);
+}
+
+// The clock begins at 22:13:20 of that day.
+static void a_wrong_clock_is_corrected(void **state)
+{
+    static const char later[] = "Date: Tue, 14 Nov 2023 22:33:20 GMT\n";
+    struct bucket_rig *r = *state;
+    bucket_rig_reply(r, 403, later, ERROR("RequestTimeTooSkewed"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(put_hello(r, "a"), ERR_OK);
+    assert_true(bucket_rig_sent(r, 0, "x-amz-date: 20231114T223320Z\n"));
+    assert_true(fake_env_logged(r->f, "this clock is 1200 s behind that of s3://logs"));
+
+    bucket_rig_reply(r, 403, later, ERROR("AccessDenied"));
+    assert_int_equal(put_hello(r, "a"), ERR_DENIED);
+    assert_true(bucket_rig_sent(r, 0, "x-amz-date: 20231114T223320Z\n"));
+
+    r->call.wall.ms += 1200000; // the operator sets the clock
+    bucket_rig_reply(r, 403, later, ERROR("SignatureDoesNotMatch"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(put_hello(r, "a"), ERR_OK);
+    assert_true(bucket_rig_sent(r, 0, "x-amz-date: 20231114T223320Z\n"));
+}
+
+static void the_settings_of_the_sdk_reach_the_request(void **state)
+{
+    struct bucket_rig *r = *state;
+    r->set.aws.http.host = "proxy";
+    r->set.aws.app_id = "mine";
+    r->set.attempts = 1;
+    bucket_rig_open(r);
+    bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
+    assert_int_equal(get(r, 5), ERR_IO);
+    assert_true(bucket_rig_sent(r, 0, "proxy http://proxy:80\n"));
+    assert_true(bucket_rig_sent(r, 0, "user-agent: reeve app/mine\n"));
+}
+
 static int set_up(void **state)
 {
     *state = mem_alloc(sizeof(struct bucket_rig));
@@ -409,6 +461,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_range_has_exactly_its_bytes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_list_has_pages, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_wrong_page_is_no_short_list, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_throttled_write_waits_a_second_unless_it_has_a_condition,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_wrong_clock_is_corrected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_settings_of_the_sdk_reach_the_request, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
