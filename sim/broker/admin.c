@@ -133,6 +133,16 @@ static const struct partition *any_partition(struct user *u)
     return p;
 }
 
+// Self-healing waits for a user's reassignment, so that is rare in its worlds.
+static void reassign_any(struct user *u)
+{
+    if (!u->w->opt.healing || world_chance(u->w, 1, 10)) {
+        reassign(u, any_partition(u));
+    } else {
+        user_succeed(u);
+    }
+}
+
 static void begin_round(struct user *u)
 {
     const struct truth *truth = &u->cluster->truth;
@@ -159,10 +169,8 @@ static void begin_round(struct user *u)
     } else if (world_chance(u->w, 1, 4)) {
         user_ask(u, u->controller, KAPI_elect_leaders, 2,
                  &(struct elect_leaders_request){.timeout_ms = BROKER_TIMEOUT_MS});
-    } else if (!u->w->opt.healing || world_chance(u->w, 1, 10)) { // self-healing waits for her
-        reassign(u, any_partition(u));
     } else {
-        user_succeed(u);
+        reassign_any(u);
     }
 }
 
