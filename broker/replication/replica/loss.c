@@ -164,9 +164,11 @@ void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state)
     }
 }
 
-// A comparison of logs can elect a replica from outside, too, but then the ISR has taken part. It
-// needs a report, so it never elects a replica that has seen no state yet. Kafka's controllers
-// compare nothing, and pass over a running insider that has lost its log.
+// A comparison of logs can elect a replica from outside, too. If the partition was offline, all
+// insiders have lost records, and perhaps more than this replica has. If it had a leader, this
+// replica has claimed a longer log, and brings records back. A comparison needs a report, so it
+// never elects a replica that has seen no state yet. Kafka's controllers compare nothing, and pass
+// over a running insider that has lost its log.
 static bool is_unclean(const struct kreplica *p, const struct kcluster_partition *state)
 {
     const struct kloss *x = &p->loss;
@@ -176,7 +178,7 @@ static bool is_unclean(const struct kreplica *p, const struct kcluster_partition
         return false;
     }
     if (x->has_seen_state) {
-        bool is_unchecked = !has_marks && !x->was_last_leader;
+        bool is_unchecked = has_marks ? x->was_offline : !x->was_last_leader;
         return x->was_outside && (is_unchecked || !kbrokers_find(p->rm->meta, x->insider));
     }
     return has_marks && p->topic->conf.unclean_election && state->before_start &&
@@ -190,6 +192,7 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
         kloss_report(p, PLOG_LOSS_UNCLEAN, p->log.state.end, -1);
     }
     x->has_seen_state = true;
+    x->was_offline = state->leader < 0;
     x->was_last_leader = kcluster_ids_have(state->last_elr, state->last_elr_n, p->rm->self);
     if (kcluster_relies_on(state, p->rm->self)) {
         x->was_outside = false;

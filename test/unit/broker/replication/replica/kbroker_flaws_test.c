@@ -331,6 +331,21 @@ static void test_a_partition_without_a_leader_names_what_it_waits_for(void **sta
     expect_finding(1, KFINDING_NOTICE, "waits for broker 1 to get the right disks back");
 }
 
+// The controller has compared the logs, so broker 1 runs, and has lost records.
+static void test_an_outsider_that_ends_an_outage_reports_a_possible_loss(void **state)
+{
+    (void)state;
+    put_all(1, "ab");
+    decide(1, 1, 1);
+    run();
+    decide(-1, 1, 1);
+    run();
+    w.is.lossy_epoch = w.is.leader_epoch + 1;
+    decide(2, 1, 2);
+    run();
+    expect_loss(2, "unclean", 2, -1);
+}
+
 // ---- records that the leader lacks
 
 // Broker 1 returns without its records, leads, and takes others before broker 2 reaches it.
@@ -443,6 +458,7 @@ int main(void)
         WITH_SEGMENTS(test_a_damaged_replica_is_repaired_from_its_leader),
         WITH_SEGMENTS(test_a_repair_keeps_what_the_leader_lacks),
         WITH_TWO(test_a_partition_without_a_leader_names_what_it_waits_for),
+        WITH_TWO(test_an_outsider_that_ends_an_outage_reports_a_possible_loss),
         WITH_TWO(test_committed_records_are_reported_until_their_file_is_removed),
         WITH_TWO(test_a_reassignment_deletes_nothing_that_was_set_aside),
         WITH_TWO(test_an_old_high_watermark_lets_no_acknowledged_record_be_deleted),
