@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The backups of clusters in the bucket. Each owner of the prefix is a generation, and writes only
-// its own folder, so a new and empty cluster cannot overwrite the backup that it is to get:
+// The metadata and the groups' offsets of a backup. A restore point has them. Releases without
+// points have written them into a folder for each generation, which is an owner of the prefix:
 //
 //   PREFIX.reeve/cluster/GENERATION/metadata     a saved_cluster (metadata/saved.h)
 //   PREFIX.reeve/cluster/GENERATION/groups-N     a saved_groups
@@ -10,13 +10,15 @@
 #pragma once
 
 #include "broker/metadata/saved.h"
-#include "broker/outbound/bucket/bucket.h"
+#include "broker/replication/backup/point.h"
 
 struct karchive {
     struct kbucket_call *call;
     const char *prefix;
     struct kmsg_uuid generation;
-    struct arena *mem; // for the results
+    struct arena *mem;                // for the results
+    const struct backup_point *point; // or NULL
+    int64_t until_ms; // later objects do not replace older groups of the point; 0: no limit
 };
 
 // *content becomes the object's struct.

@@ -5,6 +5,7 @@
 #include "broker/base/common.h"
 #include "broker/metadata/links.h"
 #include "broker/metadata/stored_settings.h"
+#include "broker/replication/replica/lifecycle.h"
 #include "broker/storage/tier/record.h"
 
 // A restored topic must not lose records because the new brokers have other defaults.
@@ -39,7 +40,7 @@ static void add_topic(const struct ktopic *t, struct arena *mem, struct saved_cl
     *to = (struct saved_topic){.name = image->name,
                                .partitions = image->partitions_n,
                                .replication_factor = (int16_t)(replicas > 1 ? replicas : 1),
-                               .has_records = t->conf.remote || t->conf.cleanup & KCLEANUP_COMPACT,
+                               .has_records = t->conf.remote || kreplicas_back_up(&t->conf),
                                .settings = kmsg_make(mem, &kmsg_saved_setting, image->settings_n)};
     memcpy(to->id.bytes, image->id, sizeof(to->id.bytes));
     for (int32_t i = 0; i < image->settings_n; i++) {
@@ -69,7 +70,8 @@ static void add_entity(const struct kmetadata *meta, const struct kcluster_topic
 {
     // A restored topic has another id and may lack records, so it is no mirror.
     if (!image->settings_n || slice_eq_str(image->name, KCOMMON_ENTITY) ||
-        slice_eq_str(image->name, KHEALING_ENTITY) || klinks_own_path(image->name)) {
+        slice_eq_str(image->name, KHEALING_ENTITY) || slice_eq_str(image->name, KSAVED_ENTITY) ||
+        klinks_own_path(image->name)) {
         return;
     }
     struct saved_entity *to = &c->entities[c->entities_n++];

@@ -18,7 +18,8 @@ struct kcontents_change {
 };
 
 // What the cluster lacks, either of the ACLs or of the other entities. A key that it has keeps its
-// value. What cannot be restored goes to to->losses. Returns the number of changes.
+// value. What cannot be restored goes to to->losses. Returns the number of changes, behind which
+// there is room for one more.
 int32_t kcontents_find_missing(const struct kmetadata *meta, const struct saved_cluster *c,
                                bool of_acls, struct arena *mem, struct restore_cluster_response *to,
                                struct kcontents_change **changes);

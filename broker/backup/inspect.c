@@ -88,27 +88,22 @@ enum err kinspect_segment(struct kbucket_call *call, const char *prefix,
     return e;
 }
 
-enum err kinspect_piece(struct kbucket_call *call, const char *folder,
+enum err kinspect_piece(struct kbucket_call *call, const char *name,
                         const struct kbackup_piece *piece, bool reads)
 {
-    char own[KBACKUP_NAME_MAX];
-    struct arena mem = {0};
     struct buf block = {0};
-    kbackup_piece_fmt(piece, own);
-    const char *name = arena_fmt(&mem, "%s%s", folder, own);
-    enum err e = reads ? ERR_OK : read_last_byte(call, name, piece->size);
+    enum err e = reads ? ERR_OK : read_last_byte(call, name, (uint64_t)piece->at + piece->size);
     uint32_t sum = 0;
     for (uint64_t at = 0; reads && at < piece->size && !e; at += BLOCK) {
         size_t n = piece->size - at < BLOCK ? piece->size - at : BLOCK;
         buf_clear(&block);
         uint8_t *p = buf_reserve(&block, n);
-        e = kbucket_get_range(call, name, at, p, n);
+        e = kbucket_get_range(call, name, piece->at + at, p, n);
         sum = e ? sum : crc32c(sum, slice_of(p, n));
     }
     if (!e && reads && sum != piece->crc) {
         e = blame(call, name, "", "its checksum is wrong");
     }
     buf_fini(&block);
-    arena_fini(&mem);
     return e;
 }

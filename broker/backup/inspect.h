@@ -12,8 +12,8 @@
 // batch of the log.
 must_check enum err kinspect_segment(struct kbucket_call *call, const char *prefix,
                                      const struct ktier_record *segment, bool reads);
-// Checks the length of a piece, and with `reads` its checksum.
-must_check enum err kinspect_piece(struct kbucket_call *call, const char *folder,
+// Checks that an object reaches to the end of its piece, and with `reads` its checksum.
+must_check enum err kinspect_piece(struct kbucket_call *call, const char *name,
                                    const struct kbackup_piece *piece, bool reads);
 
 static inline bool kinspect_is_fault(enum err e)

@@ -4,6 +4,8 @@
 // topics that the cluster does not have.
 #include "broker/backup/inspection.h"
 
+#include <stdio.h>
+
 #include "broker/backup/archive.h"
 #include "broker/backup/inspect.h"
 #include "broker/config/remote.h"
@@ -11,7 +13,8 @@
 
 enum {
     LISTED_MAX = 100,
-    FIRST_BACKUP_MS = 10000 // which a new owner gets to write its backup
+    FIRST_BACKUP_MS = 10000, // beyond the permitted lag
+    DAY_MS = 86400000
 };
 
 void kinspection_refuse(struct kinspection *op, int16_t error, const char *why)
@@ -51,8 +54,8 @@ void kinspection_add_diverged(struct kinspection *op, const char *text)
 // ---- on the thread
 
 struct work {
-    struct kprefix_claim own;
     bool expects_backup;
+    int64_t first_ms; // which a new owner gets for its first point
     struct kinventory inventory;
 };
 
@@ -60,7 +63,8 @@ static enum err check_object(struct kinspection *op, int32_t object, int32_t *gr
 {
     struct arena mem = {0};
     struct karchive a = {&op->transfer.call, op->prefix, .mem = &mem};
-    memcpy(a.generation.bytes, ((struct work *)op->work)->own.id, KTIER_ID);
+    memcpy(a.generation.bytes, op->own.id, KTIER_ID);
+    a.point = kinspection_point(op);
     void *content;
     int64_t time_ms;
     enum err e = karchive_get(&a, object, &content, &time_ms);
@@ -68,8 +72,15 @@ static enum err check_object(struct kinspection *op, int32_t object, int32_t *gr
         *group_partitions = ((struct saved_cluster *)content)->group_partitions;
     }
     arena_fini(&mem);
+    if (e == ERR_NOTFOUND && object == KSAVED_CLUSTER) {
+        kinspection_add_fault(op, "the bucket has no restore point of this cluster");
+        return ERR_OK;
+    }
     if (kinspect_is_fault(e)) {
-        kinspection_add_fault(op, op->transfer.call.why);
+        kinspection_add_fault(
+            op, arena_fmt(op->mem, "%s: %s",
+                          object == KSAVED_CLUSTER ? "the metadata" : "the offsets of groups",
+                          op->transfer.call.why));
         return ERR_OK;
     }
     return e;
@@ -81,7 +92,7 @@ static enum err run(struct ktransfer *t)
     struct work *w = op->work;
     struct kprefix_claim c;
     enum err e = kprefix_claim_get(&t->call, op->prefix, KPREFIX_CLAIM_OWNER, &c);
-    bool is_ours = !e && kprefix_claim_same_owner(&c, &w->own);
+    bool is_ours = !e && kprefix_claim_same_owner(&c, &op->own);
     if (kinspect_is_fault(e)) {
         kinspection_add_fault(op, t->call.why);
         e = ERR_OK;
@@ -90,8 +101,12 @@ static enum err run(struct ktransfer *t)
                                             "the prefix belongs to another cluster, with the id %s",
                                             c.cluster_id));
     }
-    bool has_backup = is_ours && w->expects_backup &&
-                      w->own.written_ms - c.written_ms > c.wait_ms + FIRST_BACKUP_MS;
+    if (op->loan.choice->skipped) {
+        kinspection_add_fault(op, op->loan.choice->flaw);
+    }
+    bool is_due =
+        is_ours && !c.is_restoring && op->own.written_ms - c.written_ms > c.wait_ms + w->first_ms;
+    bool has_backup = w->expects_backup && (is_due || kinspection_point(op));
     int32_t end = 0;
     for (int32_t i = KSAVED_CLUSTER; has_backup && i < end && !e; i++) {
         e = check_object(op, i, &end);
@@ -105,21 +120,65 @@ static void on_run(struct ktransfer *t)
 {
     struct kinspection *op = (struct kinspection *)t;
     struct work *w = op->work;
+    const struct backup_point *newest = op->loan.choice->newest;
     for (size_t i = 0; i < w->inventory.n; i++) {
         const struct kinventory_folder *f = w->inventory.v[i];
-        if (!ktopics_get_id(&op->remote->meta->topics, &f->topic_id)) {
+        const struct backup_topic *held = newest ? kpoint_topic(newest, &f->topic_id) : NULL;
+        if (!ktopics_get_id(&op->remote->meta->topics, &f->topic_id) &&
+            !(held && held->last_round >= 0)) {
             kinspection_add_stray(op, f->path, f->bytes);
         }
     }
     kinventory_fini(&w->inventory);
+    kshelf_return(&op->loan);
     if (t->err) {
         kinspection_refuse(op, KERR_UNKNOWN_SERVER_ERROR, t->call.why);
     }
     op->done(op);
 }
 
-bool kinspection_begin(struct kremote *r, struct kreplicas *replicas, struct kinspection *op)
+static enum err pass_error(struct ktransfer *t)
 {
+    const struct kinspection *op = (struct kinspection *)t;
+    snprintf(t->call.why, sizeof(t->call.why), "%s", op->loan.why);
+    return op->loan.err;
+}
+
+static void begin_transfer(struct kshelf_loan *l)
+{
+    struct kinspection *op = l->owner;
+    bool is_cancelled = op->transfer.call.is_cancelled;
+    op->transfer.run = l->err ? pass_error : op->transfer.run;
+    ktransfer_begin(&op->remote->transfers, &op->transfer);
+    if (is_cancelled) {
+        ktransfer_cancel(&op->transfer);
+    }
+}
+
+// The requests of one command share the point and the listing of the packs.
+void kinspection_run(struct kinspection *op, enum err (*work)(struct ktransfer *t),
+                     void (*done)(struct ktransfer *t))
+{
+    int64_t age_ms = op->request->age_ms > 0 ? op->request->age_ms : 0;
+    op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = work, .done = done};
+    op->loan = (struct kshelf_loan){.lists_packs = true,
+                                    .since = mono_add_ms(op->remote->env->now, -age_ms),
+                                    .done = begin_transfer,
+                                    .owner = op};
+    if (!kshelf_borrow(op->backups, &op->loan)) {
+        begin_transfer(&op->loan);
+    }
+}
+
+const struct backup_point *kinspection_point(const struct kinspection *op)
+{
+    const struct backup_point *p = op->loan.choice->point;
+    return p && op->has_claim && memcmp(&p->generation, op->own.id, KTIER_ID) == 0 ? p : NULL;
+}
+
+bool kinspection_begin(struct kbackups *backups, struct kinspection *op)
+{
+    struct kremote *r = backups->remote;
     kmsg_init(&kmsg_verify_tier_response, &op->response);
     if (!r->bucket) {
         kinspection_refuse(op, KERR_INVALID_CONFIG,
@@ -130,15 +189,18 @@ bool kinspection_begin(struct kremote *r, struct kreplicas *replicas, struct kin
     op->response.strays = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
     op->response.diverged = arena_alloc(op->mem, LISTED_MAX * sizeof(struct slice));
     op->remote = r;
-    op->replicas = replicas;
+    op->backups = backups;
+    op->replicas = backups->replicas;
+    op->has_claim = kowner_own_claim(r, &op->own);
     op->prefix = r->conf->prefix;
     if (op->request->topic.p) {
         return kinspection_begin_partition(op);
     }
     struct work *w = op->work = arena_zalloc(op->mem, sizeof(*w));
-    w->expects_backup = kowner_own_claim(r, &w->own) && r->set->remote_backup_ms >= 0;
+    w->expects_backup = op->has_claim && r->set->remote_backup_ms >= 0;
+    w->first_ms =
+        FIRST_BACKUP_MS + (r->set->remote_backup_ms < DAY_MS ? r->set->remote_backup_ms : DAY_MS);
     kinventory_init(&w->inventory, op->prefix, r->env->seed);
-    op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
-    ktransfer_begin(&r->transfers, &op->transfer);
+    kinspection_run(op, run, on_run);
     return true;
 }

@@ -7,8 +7,7 @@
 // found counts only if the present list confirms it.
 #pragma once
 
-#include "broker/replication/remote/remote.h"
-#include "broker/replication/replica/manager.h"
+#include "broker/replication/backup/shelf.h"
 
 struct kinspection {
     struct ktransfer transfer; // first
@@ -21,15 +20,18 @@ struct kinspection {
     struct verify_tier_response response;
 
     // Private.
+    struct kbackups *backups;
     struct kremote *remote;
     struct kreplicas *replicas;
     const char *prefix;
+    struct kprefix_claim own;
+    bool has_claim;
+    struct kshelf_loan loan; // of the newest point
     void *work;
 };
 
 // False: the response is complete, and `done` is not called.
-must_check bool kinspection_begin(struct kremote *r, struct kreplicas *replicas,
-                                  struct kinspection *op);
+must_check bool kinspection_begin(struct kbackups *backups, struct kinspection *op);
 
 // ---- for the files of this folder
 
@@ -37,4 +39,9 @@ void kinspection_refuse(struct kinspection *op, int16_t error, const char *why);
 void kinspection_add_fault(struct kinspection *op, const char *why);
 void kinspection_add_stray(struct kinspection *op, const char *name, int64_t bytes);
 void kinspection_add_diverged(struct kinspection *op, const char *text);
+// Borrows the newest point, and then begins the transfer. `done` has to return the loan.
+void kinspection_run(struct kinspection *op, enum err (*run)(struct ktransfer *t),
+                     void (*done)(struct ktransfer *t));
+// In that transfer: the point, if it is this cluster's. Otherwise NULL.
+const struct backup_point *kinspection_point(const struct kinspection *op);
 bool kinspection_begin_partition(struct kinspection *op); // like kinspection_begin()

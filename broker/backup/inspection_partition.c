@@ -2,12 +2,12 @@
 //
 // The check of one partition: its segments, its backup, and that they leave out no offset. One
 // listing of each folder settles most objects. Only the others are read, unless all are to be.
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/backup/inspect.h"
 #include "broker/backup/inspection.h"
-#include "broker/replication/backup/call.h"
 #include "broker/replication/backup/view.h"
 #include "broker/replication/remote/objects.h"
 #include "broker/replication/replica/tier.h"
@@ -37,8 +37,8 @@ struct work {
     size_t strays_n, strays_cap;
     struct ktier_list others; // the segments among the strays, as their manifests describe them
 
-    bool expects_backup;
-    const char *folder; // of the backup
+    bool is_backed_up, expects_backup; // the latter: the leader knows of records there
+    const char *folder;                // of the backup of an earlier release
     struct kbackup_state state;
     bool *is_listed; // for each piece
 };
@@ -153,7 +153,10 @@ static enum err check_pieces(struct kinspection *op)
         op->response.pieces++;
         op->response.bytes += all->v[i].size;
         if (op->request->reads || !w->is_listed[i]) {
-            e = kinspect_piece(call, w->folder, &all->v[i], op->request->reads);
+            char name[KBACKUP_NAME_MAX];
+            kbackup_piece_fmt(&all->v[i], name);
+            e = kinspect_piece(call, arena_fmt(op->mem, "%s%s", w->folder, name), &all->v[i],
+                               op->request->reads);
         }
         if (kinspect_is_fault(e)) {
             faults[i] = arena_fmt(op->mem, "%s", call->why);
@@ -162,13 +165,72 @@ static enum err check_pieces(struct kinspection *op)
         }
     }
     struct kbackup_state later = {0};
-    e = !e && has_fault ? kbackup_get_state(call, w->folder, &later) : e;
+    e = !e && has_fault ? kbackup_state_get(call, w->folder, &later) : e;
     for (size_t i = 0; i < all->n && !e; i++) {
         if (faults[i] && kbackup_pieces_find(&later.pieces, &all->v[i])) {
             kinspection_add_fault(op, faults[i]);
         }
     }
     kbackup_state_fini(&later);
+    return e;
+}
+
+// Expiry deletes a point before its packs.
+static enum err blame_pack(struct kinspection *op, const struct backup_point *point)
+{
+    struct kbucket_call *call = &op->transfer.call;
+    const char *why = arena_fmt(op->mem, "%s", call->why);
+    struct kpoint_name name = kpoint_name_of(point);
+    uint8_t byte;
+    enum err e = kbucket_get_range(call, kpoint_name_fmt(op->mem, op->prefix, &name), 0, &byte, 1);
+    if (!e) {
+        kinspection_add_fault(op, why);
+    }
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+static enum err check_extents(struct kinspection *op, const struct backup_point *point,
+                              const struct backup_partition *entry)
+{
+    struct work *w = op->work;
+    struct arena mem = {0};
+    enum err e = ERR_OK;
+    kbackup_state_of_entry(entry, point->time_ms, &w->state);
+    for (size_t i = 0; i < w->state.pieces.n && !e; i++) {
+        const struct kbackup_piece *p = &w->state.pieces.v[i];
+        op->response.pieces += p->size > 0;
+        op->response.bytes += p->size;
+        arena_reset(&mem);
+        const char *name = kpoint_pack_fmt(&mem, op->prefix, p->round, (int64_t)p->nonce);
+        if (p->size && !kchoice_has_pack(op->loan.choice, point, &entry->saved.extents[i])) {
+            snprintf(op->transfer.call.why, sizeof(op->transfer.call.why),
+                     "%.400s is missing, or has another size than the restore point says", name);
+            e = ERR_NOTFOUND;
+        } else if (p->size && op->request->reads) {
+            e = kinspect_piece(&op->transfer.call, name, p, true);
+        }
+        e = kinspect_is_fault(e) ? blame_pack(op, point) : e;
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+// A restore takes the state of an earlier release if the point has nothing of the partition.
+static enum err check_state(struct kinspection *op)
+{
+    struct work *w = op->work;
+    enum err e = kbackup_state_get(&op->transfer.call, w->folder, &w->state);
+    if (e == ERR_NOTFOUND) {
+        if (w->expects_backup) {
+            kinspection_add_fault(op, "the newest restore point in the bucket lacks the partition");
+        }
+        return ERR_OK;
+    }
+    e = e ? e : check_pieces(op);
+    if (kinspect_is_fault(e)) {
+        kinspection_add_fault(op, op->transfer.call.why);
+        return ERR_OK;
+    }
     return e;
 }
 
@@ -180,16 +242,15 @@ static enum err run(struct ktransfer *t)
     if (!e) {
         read_other_manifests(op);
     }
-    if (e || !w->expects_backup) {
+    if (e || !w->is_backed_up) {
         return e;
     }
-    e = kbackup_get_state(&t->call, w->folder, &w->state);
-    e = e ? e : check_pieces(op);
-    if (kinspect_is_fault(e)) {
-        kinspection_add_fault(op, t->call.why);
-        return ERR_OK;
-    }
-    return e;
+    const struct backup_point *point = kinspection_point(op);
+    const struct backup_partition *entry =
+        point ? kpoint_partition(point, (const struct kmsg_uuid *)w->of.topic_id, w->of.index)
+              : NULL;
+    return entry && entry->log.leader_epoch >= 0 ? check_extents(op, point, entry)
+                                                 : check_state(op);
 }
 
 // ---- on the loop
@@ -300,6 +361,7 @@ static void on_run(struct ktransfer *t)
     kbackup_state_fini(&w->state);
     ktier_list_fini(&w->others);
     mem_free(w->strays);
+    kshelf_return(&op->loan);
     op->done(op);
 }
 
@@ -318,6 +380,7 @@ bool kinspection_begin_partition(struct kinspection *op)
     w->of = (struct ktier_partition){.topic = op->request->topic, .index = p->index};
     memcpy(w->of.topic_id, p->topic->image->id, KTIER_ID);
     ktier_list_init(&w->others);
+    w->is_backed_up = backup.is_kept;
     w->expects_backup = backup.is_kept && backup.bytes > 0;
     w->folder = ktier_backup_folder_name(op->mem, op->prefix, w->of.topic_id, p->index);
     w->segments = arena_alloc(op->mem, (list->n + 1) * sizeof(*w->segments));
@@ -328,7 +391,6 @@ bool kinspection_begin_partition(struct kinspection *op)
             s->record.of = w->of;
         }
     }
-    op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
-    ktransfer_begin(&op->remote->transfers, &op->transfer);
+    kinspection_run(op, run, on_run);
     return true;
 }

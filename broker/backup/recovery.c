@@ -3,10 +3,14 @@
 
 #include <stdio.h>
 
+#include "base/slice_text.h"
 #include "broker/auth/auth.h"
-#include "broker/backup/archive.h"
+#include "broker/backup/history.h"
 #include "broker/config/remote.h"
 #include "broker/outbound/changes/pending.h"
+
+#define POINT_KEY "point"
+#define UNTIL_KEY "until.ms"
 
 enum { CHANGES_MS = 10000 }; // after which the client asks again
 
@@ -101,19 +105,25 @@ static enum err run(struct ktransfer *t)
 {
     struct krecovery *op = (struct krecovery *)t;
     const struct restore_cluster_request *q = op->request;
-    struct karchive a = {&t->call, op->prefix, q->generation, op->mem};
+    const struct kchoice *choice = op->loan.choice;
+    struct karchive a = {
+        &t->call, op->prefix, q->generation, op->mem, choice ? choice->point : NULL, q->until_ms};
     switch (q->step) {
     case KSAVED_LOOK:
         return look(op);
     case KSAVED_LIST:
         return karchive_list(&a, &op->response);
+    case KSAVED_CHOOSE:
+        return khistory_choose(&a, q, (const struct kmsg_uuid *)op->own.id, &op->response.choice);
+    case KSAVED_POINTS:
+        return khistory_list(&a, &op->response);
     case KSAVED_READ:
         return karchive_get(&a, q->object, &op->content, &op->content_ms);
     case KSAVED_TAKE:
         return take(op);
     default: {
         enum err e = karchive_get(&a, KSAVED_CLUSTER, &op->content, &op->content_ms);
-        return e ? e : update_claim(op);
+        return e || q->is_read_only ? e : update_claim(op);
     }
     }
 }
@@ -131,6 +141,35 @@ static void show(struct krecovery *op)
     buf_fini(&bytes);
 }
 
+static void show_unfinished(struct krecovery *op)
+{
+    const struct kentity *e = kentities_get(&op->remote->meta->entities, SLICE_LIT(KSAVED_ENTITY));
+    struct kpoint_name name;
+    if (e && kpoint_name_parse(kentity_value(e, POINT_KEY), &name)) {
+        op->response.choice.point = khistory_describe(&name, op->mem);
+        op->response.until_ms = slice_number_or(kentity_value(e, UNTIL_KEY), INT64_MAX, 0);
+    }
+}
+
+// The cluster keeps the point from the first step of a restore to the last. Returns the number of
+// changes that this needs.
+static int32_t note_point(struct krecovery *op, struct kcontents_change *to)
+{
+    const struct restore_cluster_request *q = op->request;
+    const struct kentity *e = kentities_get(&op->remote->meta->entities, SLICE_LIT(KSAVED_ENTITY));
+    struct slice noted = kentity_value(e, POINT_KEY);
+    bool sets = q->step == KSAVED_SETTINGS && q->point.n;
+    if (sets ? slice_eq(noted, q->point) : !noted.n || q->is_restoring) {
+        return 0;
+    }
+    struct slice until = slice_str(arena_fmt(op->mem, "%lld", (long long)q->until_ms));
+    *to = (struct kcontents_change){SLICE_LIT(KSAVED_ENTITY),
+                                    arena_alloc(op->mem, 2 * sizeof(*to->settings)), 2};
+    to->settings[0] = (struct kcluster_setting){SLICE_LIT(POINT_KEY), sets ? q->point : SLICE_NULL};
+    to->settings[1] = (struct kcluster_setting){SLICE_LIT(UNTIL_KEY), sets ? until : SLICE_NULL};
+    return 1;
+}
+
 static void begin_change(struct kpending *p, int32_t i)
 {
     const struct kcontents_change *c = &((struct krecovery *)p->owner)->changes[i];
@@ -143,7 +182,8 @@ static void on_changed(struct kpending *p)
     op->response.is_done = true;
     for (int32_t i = 0; i < p->items_n; i++) {
         const struct kpending_item *item = &p->items[i];
-        op->response.changes += item->error ? 0 : op->changes[i].settings_n;
+        bool is_note = slice_eq_str(op->changes[i].path, KSAVED_ENTITY);
+        op->response.changes += item->error || is_note ? 0 : op->changes[i].settings_n;
         op->response.is_done &= !item->error;
         if (item->error && item->error != KERR_REQUEST_TIMED_OUT) {
             refuse(op, item->error,
@@ -167,6 +207,7 @@ static void add_missing(struct krecovery *op)
                       "restore with --from");
         n = 0;
     }
+    n += note_point(op, &op->changes[n]);
     struct kpending *p = kpending_new(r->admin, op->mem, n);
     p->begin = begin_change;
     p->finish = on_changed;
@@ -188,10 +229,13 @@ static void on_run(struct ktransfer *t)
 {
     struct krecovery *op = (struct krecovery *)t;
     int8_t step = op->request->step;
+    kshelf_return(&op->loan);
     if (kloop_is_stopping(op->remote->loop)) {
         refuse(op, KERR_KAFKA_STORAGE_ERROR, "the broker stops");
     } else if (t->err) {
         refuse(op, error_of(t->err), t->call.why);
+    } else if (step == KSAVED_LOOK) {
+        show_unfinished(op);
     } else if (step == KSAVED_READ) {
         show(op);
     } else if (step == KSAVED_TAKE) {
@@ -204,20 +248,60 @@ static void on_run(struct ktransfer *t)
     op->done(op);
 }
 
-bool krecovery_begin(struct kremote *r, struct krecovery *op)
+static enum err pass_error(struct ktransfer *t)
 {
+    struct krecovery *op = (struct krecovery *)t;
+    return explain(op, op->loan.err, op->loan.why);
+}
+
+static void begin_transfer(struct kshelf_loan *l)
+{
+    struct krecovery *op = l->owner;
+    bool is_cancelled = op->transfer.call.is_cancelled;
+    op->transfer = (struct ktransfer){
+        .kind = KTRANSFER_OTHER, .run = l->err ? pass_error : run, .done = on_run};
+    ktransfer_begin(&op->remote->transfers, &op->transfer);
+    if (is_cancelled) {
+        ktransfer_cancel(&op->transfer);
+    }
+}
+
+// A shell of an earlier release names no point. It reads the metadata first, so only that looks for
+// a newer one.
+static void borrow(struct kbackups *backups, struct krecovery *op)
+{
+    const struct restore_cluster_request *q = op->request;
+    bool reads = q->step == KSAVED_READ || q->step == KSAVED_SETTINGS || q->step == KSAVED_ACLS;
+    if (!q->point.n && q->step == KSAVED_READ && q->object == KSAVED_CLUSTER) {
+        op->loan.since = backups->env->now;
+    }
+    op->loan.done = begin_transfer;
+    op->loan.owner = op;
+    if (!reads || !kshelf_borrow(backups, &op->loan)) {
+        begin_transfer(&op->loan);
+    }
+}
+
+bool krecovery_begin(struct kbackups *backups, struct krecovery *op)
+{
+    struct kremote *r = backups->remote;
     const struct restore_cluster_request *q = op->request;
     op->remote = r;
     kmsg_init(&kmsg_restore_cluster_response, &op->response);
     op->response.now_ms = r->env->wall.ms;
+    op->response.knows_points = true;
     if (!r->bucket) {
         refuse(op, KERR_INVALID_CONFIG,
                "it has no store: remote.log.storage.system.enable is not set");
-    } else if (q->step < 0 || q->step >= KSAVED_STEPS || q->object < KSAVED_CLUSTER) {
-        refuse(op, KERR_INVALID_REQUEST, "there is no such step or object");
+    } else if (q->step < 0 || q->step >= KSAVED_STEPS || q->object < KSAVED_CLUSTER ||
+               (q->is_read_only && q->step == KSAVED_TAKE) ||
+               !khistory_wish_of(q, &op->loan.wish)) {
+        refuse(op, KERR_INVALID_REQUEST, "there is no such step, point or object");
     } else if (!kowner_own_claim(r, &op->own)) {
         refuse(op, KERR_KAFKA_STORAGE_ERROR,
                "the topic " KTIER_TOPIC " does not exist yet; start all brokers");
+    } else if (q->step == KSAVED_DRILL) {
+        op->response.is_done = true;
     } else if (q->step == KSAVED_AWAIT) {
         op->response.is_done = kowner_permits(r);
         if (!op->response.is_done) {
@@ -225,8 +309,7 @@ bool krecovery_begin(struct kremote *r, struct krecovery *op)
         }
     } else {
         op->prefix = r->conf->prefix;
-        op->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = on_run};
-        ktransfer_begin(&r->transfers, &op->transfer);
+        borrow(backups, op);
         return true;
     }
     return false;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct krecovery: an operation that carries out one step of a cluster's restore (enum
-// ksaved_step). The command decides, and the broker keeps nothing between two steps.
+// ksaved_step). The command decides, and no step depends on what a broker remembers.
 #pragma once
 
 #include "broker/backup/contents.h"
-#include "broker/replication/remote/remote.h"
+#include "broker/replication/backup/shelf.h"
 
 struct krecovery {
     struct ktransfer transfer; // first
@@ -19,6 +19,7 @@ struct krecovery {
 
     // Private.
     struct kremote *remote;
+    struct kshelf_loan loan;
     const char *prefix;
     struct kprefix_claim own;
     void *content;
@@ -27,4 +28,4 @@ struct krecovery {
 };
 
 // False: the response is complete, and `done` is not called.
-must_check bool krecovery_begin(struct kremote *r, struct krecovery *op);
+must_check bool krecovery_begin(struct kbackups *backups, struct krecovery *op);

@@ -65,7 +65,7 @@ static enum err put(struct ktransfer *t)
 {
     struct ksaver *s = (struct ksaver *)t;
     struct arena mem = {0};
-    enum err e = karchive_put(&(struct karchive){&t->call, s->prefix, s->generation, &mem},
+    enum err e = karchive_put(&(struct karchive){&t->call, s->prefix, s->generation, .mem = &mem},
                               s->object, buf_slice(&s->bytes));
     arena_fini(&mem);
     return e;

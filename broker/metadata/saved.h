@@ -12,6 +12,9 @@
 // The object KSAVED_CLUSTER is a saved_cluster. One with a number from 0 on is the saved_groups of
 // that partition of __consumer_offsets.
 enum { KSAVED_CLUSTER = -1 };
+// The entity that has the point of a restore until that has ended. Its folder is the one in which
+// Kafka's brokers expect nothing.
+#define KSAVED_ENTITY "healing/restore"
 enum {
     KSAVED_BYTES_MAX = 60 << 20, // of an object, which has to fit into a response
     KSAVED_PARTITIONS_MAX = 1 << 20,
@@ -49,6 +52,7 @@ enum ksaved_step {
     // its objects, or those of the `topics`.
     KSAVED_CHOOSE,
     KSAVED_POINTS, // returns all `points`, the oldest first, and `choice.dropped` of the newest
+    KSAVED_DRILL,  // notes in the cluster that a read-only restore has ended
     KSAVED_STEPS
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The offsets of `tier restore`. The backups of groups and of partitions have different ages, so an
-// offset may be behind the restored end. It is lowered to that end, or the group would skip the
+// The offsets of `tier restore`. An offset may be behind the restored end, above all if the backup
+// has gaps. It is lowered to that end, or the group would skip the
 // next records. An offset that the cluster has already stays, unless it has to be lowered.
 #include <stdlib.h>
 
@@ -17,6 +17,7 @@ struct offset {
     int32_t partition;
     int64_t value;
     bool is_share, is_lowered;
+    const struct krestore_topic *copy; // or NULL; the group may have members that read other topics
 };
 
 struct run {
@@ -48,7 +49,7 @@ static void index_topics(struct run *x)
     for (const struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
         if (t->ends) {
             x->by_id[x->topics_n] = (struct by_id){t->saved->id, t};
-            x->by_name[x->topics_n++] = (struct by_name){t->saved->name, t};
+            x->by_name[x->topics_n++] = (struct by_name){t->name, t};
         }
     }
     qsort(x->by_id, (size_t)x->topics_n, sizeof(*x->by_id), compare_ids);
@@ -109,7 +110,7 @@ static void add_saved(struct run *x, const struct saved_group *g)
         const struct by_id *t =
             bsearch(&p->topic_id, x->by_id, (size_t)x->topics_n, sizeof(*t), compare_ids);
         if (!t || p->offset < 0 || p->partition >= t->topic->saved->partitions ||
-            has_offset(is, t->topic->saved->name, p->partition)) {
+            has_offset(is, t->topic->name, p->partition)) {
             continue;
         }
         int64_t end = end_of(t->topic, p->partition);
@@ -119,8 +120,9 @@ static void add_saved(struct run *x, const struct saved_group *g)
             why = "the end of a partition is unknown";
         } else {
             add(x,
-                (struct offset){g->name, t->topic->saved->name, p->metadata, p->partition,
-                                p->offset, .is_share = g->is_share},
+                (struct offset){g->name, t->topic->name, p->metadata, p->partition, p->offset,
+                                .is_share = g->is_share,
+                                .copy = t->topic->is_copy && !g->is_share ? t->topic : NULL},
                 end);
         }
     }
@@ -203,8 +205,24 @@ static struct kcall *send_share(struct ktask *t, const struct offset *v, int32_t
     return ktask_send(t, kto_coordinator(KTO_GROUP, v->group), KAPI_alter_share_group_offsets, q);
 }
 
+static struct kcall *send_restore(struct ktask *t, const struct offset *v, int32_t n)
+{
+    struct restore_offsets_request *q = KTASK_NEW(t, restore_offsets_request);
+    *q = (struct restore_offsets_request){v->group, v->topic, v->copy->id,
+                                          KTASK_ARRAY(t, offset_commit_request_partition, n), n};
+    for (int32_t i = 0; i < n; i++) {
+        q->partitions[i].partition_index = v[i].partition;
+        q->partitions[i].committed_offset = v[i].value;
+        q->partitions[i].committed_metadata = v[i].metadata;
+    }
+    return ktask_send(t, kto_coordinator(KTO_GROUP, v->group), KAPI_restore_offsets, q);
+}
+
 static int16_t first_error(const struct kcall *c)
 {
+    if (c->key == KAPI_restore_offsets) {
+        return c->response ? ((const struct restore_offsets_response *)c->response)->error_code : 0;
+    }
     const struct offset_commit_response *a = c->key == KAPI_offset_commit ? c->response : NULL;
     const struct alter_share_group_offsets_response *share = a ? NULL : c->response;
     int16_t error = share ? share->error_code : 0;
@@ -263,7 +281,9 @@ static int commit_some(struct run *x, struct commit *all, int n)
         struct ktask t;
         kshell_task(k, &t);
         for (struct commit *c = all; c < all + n; c++) {
-            c->call = (c->v->is_share ? send_share : send_commit)(&t, c->v, c->n);
+            c->call = (c->v->copy       ? send_restore
+                       : c->v->is_share ? send_share
+                                        : send_commit)(&t, c->v, c->n);
         }
         code = kshell_wait(k, &t);
         int left = 0;
@@ -294,7 +314,7 @@ static int commit_all(struct run *x)
         for (; next < end && n < GROUPS_AT_A_TIME; n++) {
             some[n] = (struct commit){.v = next};
             for (; next < end && some[n].n < OFFSETS_PER_REQUEST &&
-                   slice_eq(next->group, some[n].v->group);
+                   slice_eq(next->group, some[n].v->group) && next->copy == some[n].v->copy;
                  next++) {
                 some[n].n++;
             }

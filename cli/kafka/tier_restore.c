@@ -3,7 +3,9 @@
 // tier restore: brings a cluster, or some topics, back from the bucket (docs/decisions/0049).
 //
 //   choose the backup -> wait until its cluster is silent -> take the prefix over
-//     -> settings -> topics -> offsets -> ACLs
+//     -> settings -> topics -> offsets -> wait for the followers -> ACLs
+//
+// A read-only restore leaves the prefix to its owner.
 #include "cli/kafka/tier_restore.h"
 
 #include <stdarg.h>
@@ -25,10 +27,10 @@ void krestore_add(struct krestore *r, struct krestore_sentences *to, const char 
     to->v[to->n++] = arena_fmt(&r->k->mem, "%s", text);
 }
 
-static const char *id_text(struct kshell *k, const struct kmsg_uuid *id)
+const char *krestore_id_text(struct krestore *r, const struct kmsg_uuid *id)
 {
     char text[KID_TEXT + 1];
-    return kshell_text(k, kmanage_id_text(id, text));
+    return kshell_text(r->k, kmanage_id_text(id, text));
 }
 
 static bool is_null(const struct kmsg_uuid *id)
@@ -44,14 +46,26 @@ static bool is_transient(const struct restore_cluster_response *a)
            a->error_code == KERR_THROTTLING_QUOTA_EXCEEDED;
 }
 
-// Repeats a step while the store or the broker is not ready. The response may have an error.
-static const struct restore_cluster_response *ask(struct kshell *k, struct kto to,
-                                                  struct restore_cluster_request q, int *code)
+// Repeats a step while the store or the broker is not ready. The response may have an error. The
+// search for a complete point takes as long as the bucket needs.
+static const struct restore_cluster_response *ask(struct krestore *r,
+                                                  struct restore_cluster_request request, int *code)
 {
+    struct kshell *k = r->k;
+    struct restore_cluster_request *q = KSHELL_NEW(k, restore_cluster_request);
+    *q = request;
+    q->generation = r->generation;
+    q->point = r->choice.point.name;
+    q->until_ms = r->until_ms;
+    q->is_read_only = r->is_read_only;
     struct mono began = k->env->now;
     const struct restore_cluster_response *a;
     do {
-        a = kshell_call(k, to, KAPI_restore_cluster, &q, code);
+        struct kcall *c = kshell_send(k, r->to, KAPI_restore_cluster, q);
+        c->timeout_ms = q->step == KSAVED_CHOOSE ? INT32_MAX : c->timeout_ms;
+        *code = kshell_wait(k, c->task);
+        *code = *code == CLI_OK && !c->response ? kshell_fail(k, &c->failure) : *code;
+        a = *code == CLI_OK ? c->response : NULL;
     } while (a && is_transient(a) && mono_diff_ms(k->env->now, began) < k->timeout_ms &&
              kshell_sleep(k, KRESTORE_POLL_MS));
     return a;
@@ -64,21 +78,20 @@ static int check(struct kshell *k, const struct restore_cluster_response *a)
                : kshell_check(k, a->error_code, SLICE_NULL, "cluster", SLICE_NULL);
 }
 
-// NULL: *code has the exit code.
-static const struct restore_cluster_response *step(struct kshell *k, struct kto to,
-                                                   struct restore_cluster_request q, int *code)
+const struct restore_cluster_response *krestore_step(struct krestore *r,
+                                                     struct restore_cluster_request q, int *code)
 {
-    const struct restore_cluster_response *a = ask(k, to, q, code);
-    *code = a ? check(k, a) : *code;
+    const struct restore_cluster_response *a = ask(r, q, code);
+    *code = a ? check(r->k, a) : *code;
     return *code == CLI_OK ? a : NULL;
 }
 
 int krestore_read(struct krestore *r, int32_t object, void **content, int64_t *time_ms,
                   const char **why)
 {
-    struct restore_cluster_request q = {KSAVED_READ, r->generation, .object = object};
+    struct restore_cluster_request q = {KSAVED_READ, .object = object};
     int code;
-    const struct restore_cluster_response *a = ask(r->k, kto_any(), q, &code);
+    const struct restore_cluster_response *a = ask(r, q, &code);
     *content = NULL;
     if (!a) {
         return code;
@@ -92,18 +105,21 @@ int krestore_read(struct krestore *r, int32_t object, void **content, int64_t *t
     return check(r->k, a);
 }
 
-static int read_cluster(struct krestore *r, const char **why)
+int krestore_read_cluster(struct krestore *r, const char **why)
 {
     void *content;
     int code = krestore_read(r, KSAVED_CLUSTER, &content, &r->saved_ms, why);
     r->saved = content;
+    r->saved_ms = r->choice.point.name.n ? r->choice.point.time_ms : r->saved_ms;
     return code;
 }
 
-// ---- the plan
+// ---- the generations
 
-static int list_generations(struct kshell *k, const struct restore_cluster_response_owner *owner)
+static int list_generations(struct krestore *r)
 {
+    struct kshell *k = r->k;
+    const struct restore_cluster_response_owner *owner = &r->first->owner;
     static const struct table_column columns[] = {{.title = "GENERATION"},
                                                   {.title = "CLUSTER", .shrinks = true},
                                                   {.title = "SAVED"},
@@ -111,7 +127,7 @@ static int list_generations(struct kshell *k, const struct restore_cluster_respo
                                                   {.title = "OWNER"}};
     int code;
     const struct restore_cluster_response *a =
-        step(k, kto_any(), (struct restore_cluster_request){.step = KSAVED_LIST}, &code);
+        krestore_step(r, (struct restore_cluster_request){.step = KSAVED_LIST}, &code);
     if (!a) {
         return code;
     }
@@ -123,13 +139,13 @@ static int list_generations(struct kshell *k, const struct restore_cluster_respo
         const struct restore_cluster_response_generation *g = &a->generations[i];
         bool owns = memcmp(&g->id, &owner->id, sizeof(g->id)) == 0;
         table_row(&t);
-        table_cell(&t, OUT_PLAIN, "%s", id_text(k, &g->id));
+        table_cell(&t, OUT_PLAIN, "%s", krestore_id_text(r, &g->id));
         table_cell(&t, OUT_PLAIN, "%s", kshell_text(k, g->cluster_id));
         table_cell(&t, OUT_PLAIN, "%s", kshell_time_text(k, g->written_ms));
         table_cell(&t, OUT_PLAIN, "%d", g->topics);
         table_cell(&t, OUT_PLAIN, "%s", !owns ? "no" : owner->is_self ? "this cluster" : "yes");
         json_begin_object(j, NULL);
-        json_fmt(j, "id", "%s", id_text(k, &g->id));
+        json_fmt(j, "id", "%s", krestore_id_text(r, &g->id));
         json_text(j, "cluster_id", g->cluster_id);
         json_int_or_null(j, "saved_at", g->written_ms);
         json_int(j, "topics", g->topics);
@@ -147,87 +163,17 @@ static int list_generations(struct kshell *k, const struct restore_cluster_respo
     return CLI_OK;
 }
 
-// By its id, or by its name. Of several with one name, the cluster has had the first one last.
-static const struct saved_topic *find_saved(const struct krestore *r, const char *name)
-{
-    struct kmsg_uuid id = {0};
-    bool is_id = kid_parse(slice_str(name), id.bytes);
-    for (int32_t i = 0; r->saved && i < r->saved->topics_n; i++) {
-        const struct saved_topic *t = &r->saved->topics[i];
-        if (slice_eq_str(t->name, name) || (is_id && memcmp(&t->id, &id, sizeof(id)) == 0)) {
-            return t;
-        }
-    }
-    return NULL;
-}
-
-// The cluster's own backup has the topics that it has lost, and its source those that it has never
-// had.
-static int choose_generation(struct krestore *r, const struct restore_cluster_response_owner *owner)
-{
-    struct kshell *k = r->k;
-    const char *from = kshell_option(k, "from"), *why = NULL;
-    bool resumes = owner->is_self && !is_null(&owner->source);
-    r->generation = resumes && !k->args.n ? owner->source : owner->id;
-    if (from && !kid_parse(slice_str(from), r->generation.bytes)) {
-        return kshell_usage(k, "--from needs a generation that --list shows");
-    }
-    if (!from && !owner->is_self && owner->is_restoring) {
-        return kshell_refuse(k,
-                             "the last owner, generation %s, has not ended its restore from %s; "
-                             "choose one of the two with --from",
-                             id_text(k, &owner->id), id_text(k, &owner->source));
-    }
-    int code = read_cluster(r, &why);
-    const struct saved_topic *first = k->args.n ? find_saved(r, k->args.arg[0]) : NULL;
-    if (code == CLI_OK && !from && resumes && k->args.n && !(first && first->is_gone)) {
-        r->generation = owner->source;
-        code = read_cluster(r, &why);
-    }
-    return code != CLI_OK || r->saved
-               ? code
-               : kshell_refuse(k,
-                               "generation %s has no backup: %s; --list shows those that have one",
-                               id_text(k, &r->generation), why);
-}
-
-static int choose_topics(struct krestore *r)
-{
-    struct kshell *k = r->k;
-    must(r->saved);
-    bool *is_named = arena_zalloc(&k->mem, (size_t)r->saved->topics_n + 1);
-    for (int i = 0; i < k->args.n; i++) {
-        const struct saved_topic *t = find_saved(r, k->args.arg[i]);
-        if (!t) {
-            return kshell_refuse(k, "the backup of generation %s has no topic %s",
-                                 id_text(k, &r->generation),
-                                 kshell_text(k, slice_str(k->args.arg[i])));
-        }
-        is_named[t - r->saved->topics] = true;
-    }
-    r->topics = arena_alloc(&k->mem, ((size_t)r->saved->topics_n + 1) * sizeof(*r->topics));
-    for (int32_t i = 0; i < r->saved->topics_n; i++) {
-        const struct saved_topic *t = &r->saved->topics[i];
-        if (k->args.n ? is_named[i] : !t->is_gone) {
-            r->topics[r->topics_n++] = (struct krestore_topic){.saved = t, .backup_ms = -1};
-        } else if (!k->args.n) {
-            krestore_add(r, &r->losses,
-                         "topic %s, which the cluster had deleted or lost; name it to restore it",
-                         kshell_text(k, t->name));
-        }
-    }
-    return CLI_OK;
-}
-
 // ---- the prefix
 
-static const struct restore_cluster_response *look(struct kshell *k, int *code)
+static const struct restore_cluster_response *look(struct krestore *r, int *code)
 {
-    return step(k, kto_any(), (struct restore_cluster_request){.step = KSAVED_LOOK}, code);
+    return krestore_step(r, (struct restore_cluster_request){.step = KSAVED_LOOK}, code);
 }
 
-static int await_silence(struct kshell *k, const struct restore_cluster_response *first)
+static int await_silence(struct krestore *r)
 {
+    struct kshell *k = r->k;
+    const struct restore_cluster_response *first = r->first;
     const struct restore_cluster_response_owner *owner = &first->owner;
     if (owner->is_self || first->now_ms - owner->sign_ms > owner->silence_ms + SKEW_MS) {
         return CLI_OK;
@@ -237,11 +183,11 @@ static int await_silence(struct kshell *k, const struct restore_cluster_response
     for (struct mono began = k->env->now; kshell_sleep(k, (int)(owner->silence_ms / 20));) {
         bool is_last = mono_diff_ms(k->env->now, began) >= owner->silence_ms;
         int code;
-        const struct restore_cluster_response *a = look(k, &code);
+        const struct restore_cluster_response *a = look(r, &code);
         if (a && !a->owner.is_self && a->owner.sign_ms != owner->sign_ms) {
             return kshell_refuse(k,
                                  "cluster %s is running, and uses the prefix; stop it first, or "
-                                 "restore from a copy of the bucket",
+                                 "rehearse beside it with --read-only",
                                  kshell_text(k, a->owner.cluster_id));
         }
         if (!a || is_last) {
@@ -257,6 +203,37 @@ static int read_present(struct krestore *r)
     r->present = (struct kmanage_topics){.details = KMANAGE_WITH_OFFSETS};
     kmanage_topics_begin(kshell_task(r->k, &r->present.task));
     return kshell_wait(r->k, &r->present.task);
+}
+
+// A broker of an earlier release ignores the point of a request, so it gets none while others know
+// points.
+static int find_brokers(struct krestore *r)
+{
+    struct kshell *k = r->k;
+    const struct metadata_response *m = r->present.metadata;
+    struct ktask t;
+    struct restore_cluster_request q = {.step = KSAVED_AWAIT};
+    struct kcall **calls = arena_alloc(&k->mem, ((size_t)m->brokers_n + 1) * sizeof(*calls));
+    kshell_task(k, &t);
+    for (int32_t i = 0; i < m->brokers_n; i++) {
+        calls[i] = ktask_send(&t, kto_node(m->brokers[i].node_id), KAPI_restore_cluster, &q);
+    }
+    int code = kshell_wait(k, &t);
+    r->old_brokers = arena_alloc(&k->mem, ((size_t)m->brokers_n + 1) * sizeof(*r->old_brokers));
+    r->knows_points = r->first->knows_points;
+    for (int32_t i = 0; i < m->brokers_n && code == CLI_OK; i++) {
+        const struct restore_cluster_response *a = calls[i]->response;
+        if (a && a->knows_points) {
+            r->knows_points = true;
+            r->to = kto_node(m->brokers[i].node_id);
+        } else if (a) {
+            r->old_brokers[r->old_brokers_n++] = m->brokers[i].node_id;
+        }
+    }
+    r->old_brokers_n = r->knows_points ? r->old_brokers_n : 0;
+    r->to = r->old_brokers_n ? r->to : kto_any();
+    ktask_fini(&t);
+    return code;
 }
 
 // *why stays NULL if the broker may write to the store.
@@ -303,15 +280,17 @@ static int await_brokers(struct krestore *r, int64_t silence_ms)
     }
 }
 
-static int take_over(struct krestore *r, const struct restore_cluster_response *first)
+// The owner goes on with its backups while it restores an earlier state.
+static int take_over(struct krestore *r)
 {
     struct kshell *k = r->k;
-    const struct restore_cluster_response_owner *owner = &first->owner;
-    int code = await_silence(k, first);
-    if (code == CLI_OK && (!owner->is_self || !k->args.n)) {
-        struct restore_cluster_request q = {KSAVED_TAKE, r->generation, owner->id,
+    const struct restore_cluster_response_owner *owner = &r->first->owner;
+    int code = await_silence(r);
+    if (code == CLI_OK &&
+        (!owner->is_self || (!k->args.n && (owner->is_restoring || !r->until_ms)))) {
+        struct restore_cluster_request q = {KSAVED_TAKE, .owner = owner->id,
                                             .is_restoring = !k->args.n};
-        step(k, kto_any(), q, &code);
+        krestore_step(r, q, &code);
     }
     if (code == CLI_OK && !owner->is_self) {
         out_note(&k->out,
@@ -326,9 +305,8 @@ static int add_entities(struct krestore *r, struct restore_cluster_request q, in
 {
     const struct restore_cluster_response *a;
     int code;
-    q.generation = r->generation;
     do {
-        a = step(r->k, kto_any(), q, &code);
+        a = krestore_step(r, q, &code);
         *changes += a ? a->changes : 0;
     } while (a && !a->is_done && a->changes);
     for (int32_t i = 0; a && i < a->losses_n; i++) {
@@ -343,7 +321,7 @@ static int name_strays(struct krestore *r)
     struct kshell *k = r->k;
     struct ktask t;
     struct verify_tier_request q = {0};
-    struct kcall *c = ktask_send(kshell_task(k, &t), kto_any(), KAPI_verify_tier, &q);
+    struct kcall *c = ktask_send(kshell_task(k, &t), r->to, KAPI_verify_tier, &q);
     c->retry_ms = k->timeout_ms;
     c->timeout_ms = INT32_MAX;
     int code = kshell_wait(k, &t);
@@ -373,15 +351,19 @@ static int execute(struct krestore *r)
         code = add_entities(r, (struct restore_cluster_request){.step = KSAVED_SETTINGS},
                             &r->settings);
         const struct saved_cluster *before = r->saved;
-        code = code == CLI_OK ? read_cluster(r, &why) : code;
+        code = code == CLI_OK ? krestore_read_cluster(r, &why) : code;
         r->saved = r->saved ? r->saved : before;
     }
     code = code == CLI_OK ? krestore_topics(r) : code;
     code = code == CLI_OK ? krestore_offsets(r) : code;
+    code = code == CLI_OK ? krestore_await_followers(r) : code;
     code = code == CLI_OK && is_whole && !r->failures.n ? name_strays(r) : code;
+    bool goes_on = r->failures.n && !kshell_has(r->k, "force");
+    if (code == CLI_OK && r->is_read_only && !goes_on) {
+        krestore_step(r, (struct restore_cluster_request){.step = KSAVED_DRILL}, &code);
+    }
     if (code == CLI_OK && is_whole) {
-        struct restore_cluster_request q = {
-            .step = KSAVED_ACLS, .is_restoring = r->failures.n && !kshell_has(r->k, "force")};
+        struct restore_cluster_request q = {.step = KSAVED_ACLS, .is_restoring = goes_on};
         code = add_entities(r, q, &r->acls);
     }
     return code;
@@ -404,18 +386,22 @@ static void put_sentences(struct json *j, const char *key, const struct krestore
     json_array_end(j);
 }
 
-static void print_json(const struct krestore *r)
+static void print_json(struct krestore *r)
 {
     struct json *j = kshell_json(r->k);
     json_begin_object(j, NULL);
     json_text_or_null(j, "generation",
-                      r->saved ? slice_str(id_text(r->k, &r->generation)) : SLICE_NULL);
+                      r->saved ? slice_str(krestore_id_text(r, &r->generation)) : SLICE_NULL);
     json_int_or_null(j, "saved_at", r->saved ? r->saved_ms : -1);
+    json_int_or_null(j, "point", r->choice.point.name.n ? r->choice.point.round : -1);
+    json_int(j, "skipped_points", r->choice.skipped);
+    json_int_or_null(j, "point_without_gaps",
+                     r->choice.gapless.name.n ? r->choice.gapless.round : -1);
     json_begin_array(j, "topics");
     for (int32_t i = 0; i < r->topics_n; i++) {
         const struct krestore_topic *t = &r->topics[i];
         json_begin_object(j, NULL);
-        json_text(j, "name", t->saved->name);
+        json_text(j, "name", t->name);
         json_int(j, "partition_count", t->saved->partitions);
         json_fmt(j, "state", "%s", state_name(t));
         json_int_or_null(j, "records", t->state == KRESTORE_RESTORED ? t->records : -1);
@@ -428,13 +414,14 @@ static void print_json(const struct krestore *r)
     json_int(j, "lowered_offsets", r->lowered);
     json_int(j, "settings", r->settings);
     json_int(j, "acls", r->acls);
+    put_sentences(j, "gaps", &r->gaps);
     put_sentences(j, "losses", &r->losses);
     put_sentences(j, "failures", &r->failures);
     json_object_end(j);
     kshell_json_end(r->k);
 }
 
-static void print_text(const struct krestore *r)
+static void print_text(struct krestore *r)
 {
     static const struct table_column columns[] = {{.title = "TOPIC", .shrinks = true},
                                                   {.title = "PARTITIONS", .right = true},
@@ -445,7 +432,7 @@ static void print_text(const struct krestore *r)
     struct table table = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
     for (const struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
         table_row(&table);
-        table_cell(&table, OUT_PLAIN, "%s", kshell_text(k, t->saved->name));
+        table_cell(&table, OUT_PLAIN, "%s", kshell_text(k, t->name));
         table_cell(&table, OUT_PLAIN, "%d", t->saved->partitions);
         table_cell(&table, t->state == KRESTORE_FAILED ? OUT_RED : OUT_PLAIN, "%s", state_name(t));
         table_cell(&table, OUT_PLAIN, "%s",
@@ -461,6 +448,9 @@ static void print_text(const struct krestore *r)
             (long long)r->groups, (long long)r->offsets, (long long)r->lowered,
             (long long)r->settings, (long long)r->acls);
     }
+    for (size_t i = 0; i < r->gaps.n; i++) {
+        out_printf(&k->out, "gap: %s\n", r->gaps.v[i]);
+    }
     for (size_t i = 0; i < r->losses.n; i++) {
         out_printf(&k->out, "not restored: %s\n", r->losses.v[i]);
     }
@@ -469,7 +459,7 @@ static void print_text(const struct krestore *r)
     }
 }
 
-static int report(const struct krestore *r, int code)
+static int report(struct krestore *r, int code)
 {
     (r->k->out.json ? print_json : print_text)(r);
     if (code != CLI_OK || !r->failures.n) {
@@ -482,11 +472,13 @@ static int report(const struct krestore *r, int code)
                                "give up what is missing with --force");
 }
 
-static int run(struct krestore *r, const struct restore_cluster_response *first)
+static int run(struct krestore *r)
 {
     struct kshell *k = r->k;
-    const struct restore_cluster_response_owner *owner = &first->owner;
-    if (owner->is_self && !owner->is_restoring && !k->args.n && !kshell_has(k, "from")) {
+    const struct restore_cluster_response_owner *owner = &r->first->owner;
+    bool has_choice = k->args.n || kshell_has(k, "from") || kshell_has(k, "at") ||
+                      kshell_has(k, "point") || r->first->choice.point.name.n;
+    if (owner->is_self && !owner->is_restoring && !has_choice) {
         if (is_null(&owner->source)) {
             return kshell_refuse(
                 k, "no other cluster is known under this prefix; compare the bucket and "
@@ -497,38 +489,61 @@ static int run(struct krestore *r, const struct restore_cluster_response *first)
         }
         out_note(&k->out,
                  "no restore is under way; --from %s adds what the cluster lacks of that backup",
-                 id_text(k, &owner->source));
+                 krestore_id_text(r, &owner->source));
         return CLI_OK;
     }
-    int code = choose_generation(r, owner);
-    code = code == CLI_OK ? choose_topics(r) : code;
-    if (code != CLI_OK) {
-        return code;
-    }
-    out_note(&k->out, "generation %s is the backup of cluster %s, and was written at %s",
-             id_text(k, &r->generation), kshell_text(k, r->saved->cluster_id),
-             kshell_time_text(k, r->saved_ms));
-    if (kshell_has(k, "dry-run")) {
-        return report(r, CLI_OK);
+    int code = krestore_choose(r);
+    if (code != CLI_OK || kshell_has(k, "dry-run")) {
+        return code == CLI_OK ? report(r, CLI_OK) : code;
     }
     code = kshell_confirm(k, "%s %d topic%s?",
-                          owner->is_self ? "Restore" : "Take the prefix over, and restore",
+                          owner->is_self || r->is_read_only ? "Restore"
+                                                            : "Take the prefix over, and restore",
                           r->topics_n, r->topics_n == 1 ? "" : "s");
-    r->is_repeated = owner->is_self && owner->is_restoring;
-    code = code == CLI_OK ? take_over(r, first) : code;
+    if (code == CLI_OK) {
+        code = r->is_read_only ? read_present(r) : take_over(r);
+    }
     return code == CLI_OK ? report(r, execute(r)) : code;
+}
+
+static int prepare(struct krestore *r)
+{
+    static const char *const new_options[] = {"at", "as", "point", "points", "read-only"};
+    struct kshell *k = r->k;
+    if (!kshell_at_most_one(k, "at point points list")) {
+        return CLI_USAGE;
+    }
+    if (kshell_has(k, "as") && k->args.n != 1) {
+        return kshell_usage(k, "--as needs exactly one topic");
+    }
+    int code;
+    r->first = look(r, &code);
+    code = code == CLI_OK ? read_present(r) : code;
+    code = code == CLI_OK ? find_brokers(r) : code;
+    if (code == CLI_OK && r->old_brokers_n) {
+        r->first = look(r, &code);
+    }
+    for (size_t i = 0; i < sizeof(new_options) / sizeof(*new_options) && code == CLI_OK; i++) {
+        if (!r->knows_points && kshell_has(k, new_options[i])) {
+            code = kshell_refuse(k, "--%s needs brokers of a release that has restore points",
+                                 new_options[i]);
+        }
+    }
+    return code;
 }
 
 int kcmd_tier_restore(struct kshell *k)
 {
-    struct krestore r = {.k = k};
-    int code;
-    const struct restore_cluster_response *first = look(k, &code);
-    if (first) {
-        code = kshell_has(k, "list") ? list_generations(k, &first->owner) : run(&r, first);
+    struct krestore r = {.k = k, .to = kto_any(), .is_read_only = kshell_has(k, "read-only")};
+    int code = prepare(&r);
+    if (code == CLI_OK) {
+        code = kshell_has(k, "list")     ? list_generations(&r)
+               : kshell_has(k, "points") ? krestore_list_points(&r)
+                                         : run(&r);
     }
     ktask_fini(&r.present.task);
     mem_free(r.losses.v);
     mem_free(r.failures.v);
+    mem_free(r.gaps.v);
     return code;
 }

@@ -5,12 +5,14 @@
 // which broker gets it, so a repeated command finds the work that an interrupted one has begun.
 #include <stdlib.h>
 
+#include "broker/base/update.h"
 #include "cli/kafka/tier_restore.h"
 
 enum {
     TOPICS_PER_BROKER = 8,
-    NAMED_MAX = 10, // partitions of one topic in a report
-    DOWN_MAX = 8    // so many brokers that are down may get replicas
+    STALL_MS = 5000, // and --timeout, for which followers may make no progress
+    NAMED_MAX = 10,  // partitions of one topic in a report
+    DOWN_MAX = 8     // so many brokers that are down may get replicas
 };
 
 struct broker {
@@ -28,7 +30,7 @@ struct job {
 
 static const char *name_of(const struct krestore *r, const struct krestore_topic *t)
 {
-    return kshell_text(r->k, t->saved->name);
+    return kshell_text(r->k, t->name);
 }
 
 static int64_t *make_ends(struct krestore *r, const struct krestore_topic *t)
@@ -39,7 +41,7 @@ static int64_t *make_ends(struct krestore *r, const struct krestore_topic *t)
 
 static void add_unsaved(struct krestore *r, const struct krestore_topic *t)
 {
-    krestore_add(r, &r->losses, "the records of %s, which was neither tiered nor compacted",
+    krestore_add(r, &r->losses, "the records of %s, which was neither tiered nor backed up",
                  name_of(r, t));
 }
 
@@ -47,10 +49,11 @@ static void add_unsaved(struct krestore *r, const struct krestore_topic *t)
 static void take_present(struct krestore *r, struct krestore_topic *t,
                          const struct kmanage_topic *is)
 {
-    if (memcmp(&is->id, &t->saved->id, sizeof(is->id)) != 0) {
+    if (memcmp(&is->id, &t->id, t->is_copy ? KSAVED_COPY_ID_BYTES : sizeof(is->id)) != 0) {
         t->state = KRESTORE_FAILED;
-        krestore_add(r, &r->failures, "topic %s: another topic has its name; delete that one first",
-                     name_of(r, t));
+        krestore_add(r, &r->failures,
+                     "topic %s: another topic has its name; delete that one first%s", name_of(r, t),
+                     r->knows_points ? ", or name the topic and use --as" : "");
         return;
     }
     if (is->partitions_n < t->saved->partitions) {
@@ -62,6 +65,7 @@ static void take_present(struct krestore *r, struct krestore_topic *t,
     if (r->is_repeated && !t->saved->has_records) {
         add_unsaved(r, t);
     }
+    t->id = is->id;
     t->state = KRESTORE_PRESENT;
     t->ends = make_ends(r, t);
     for (int32_t i = 0; i < t->saved->partitions; i++) {
@@ -76,14 +80,21 @@ static void make_request(struct krestore *r, struct job *j)
     const struct saved_cluster *c = r->saved;
     struct restore_topic_request *q = &j->request;
     *q = (struct restore_topic_request){
-        .topic = t->name,
-        .topic_id = t->id,
+        .topic = j->topic->name,
+        .topic_id = j->topic->id,
         .configs = KSHELL_ARRAY(r->k, restore_topic_request_config, t->settings_n + c->defaults_n),
         .partitions = t->partitions,
         .replication_factor =
             (int16_t)(t->replication_factor < r->replicas_max ? t->replication_factor
                                                               : r->replicas_max),
-        .accepts_holes = kshell_has(r->k, "force")};
+        .accepts_holes = kshell_has(r->k, "force"),
+        .point = r->choice.point.name,
+        .until_ms = r->until_ms,
+        .is_read_only = r->is_read_only};
+    if (j->topic->is_copy) {
+        q->source_topic = t->name;
+        q->source_id = t->id;
+    }
     for (int32_t i = 0; i < t->settings_n + c->defaults_n; i++) {
         bool is_own = i < t->settings_n;
         const struct saved_setting *x = is_own ? &t->settings[i] : &c->defaults[i - t->settings_n];
@@ -166,13 +177,13 @@ static void take_response(struct krestore *r, struct job *j)
 // Gives each free job the next topic, and asks for the progress of all. False: none is left.
 static bool send_round(struct krestore *r, struct ktask *task, struct job *jobs, int32_t jobs_n)
 {
-    const struct metadata_response *m = r->present.metadata;
+    int32_t brokers_n = jobs_n / TOPICS_PER_BROKER;
     bool has_work = false;
     for (int32_t i = 0; i < jobs_n; i++) {
         struct job *j = &jobs[i];
-        for (; !j->topic && j->broker->next < r->topics_n; j->broker->next += m->brokers_n) {
+        for (; !j->topic && j->broker->next < r->topics_n; j->broker->next += brokers_n) {
             struct krestore_topic *t = &r->topics[j->broker->next];
-            const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->saved->name);
+            const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->name);
             if (is) {
                 take_present(r, t, is);
             } else {
@@ -194,27 +205,54 @@ static int compare_brokers(const void *a, const void *b)
     return (x->id > y->id) - (x->id < y->id);
 }
 
-static struct job *make_jobs(struct krestore *r, int32_t jobs_n)
+static struct job *make_jobs(struct krestore *r, int32_t *jobs_n)
 {
     const struct metadata_response *m = r->present.metadata;
     struct broker *brokers = arena_alloc(&r->k->mem, ((size_t)m->brokers_n + 1) * sizeof(*brokers));
+    int32_t n = 0;
     for (int32_t i = 0; i < m->brokers_n; i++) {
-        brokers[i].id = m->brokers[i].node_id;
+        brokers[n].id = m->brokers[i].node_id;
+        n += !kcluster_ids_have(r->old_brokers, r->old_brokers_n, brokers[n].id);
     }
-    qsort(brokers, (size_t)m->brokers_n, sizeof(*brokers), compare_brokers);
-    struct job *jobs = arena_zalloc(&r->k->mem, ((size_t)jobs_n + 1) * sizeof(*jobs));
-    for (int32_t i = 0; i < jobs_n; i++) {
-        jobs[i].broker = &brokers[i % m->brokers_n];
-        jobs[i].broker->next = i % m->brokers_n;
+    qsort(brokers, (size_t)n, sizeof(*brokers), compare_brokers);
+    *jobs_n = TOPICS_PER_BROKER * n;
+    struct job *jobs = arena_zalloc(&r->k->mem, ((size_t)*jobs_n + 1) * sizeof(*jobs));
+    for (int32_t i = 0; i < *jobs_n; i++) {
+        jobs[i].broker = &brokers[i % n];
+        jobs[i].broker->next = i % n;
     }
     return jobs;
+}
+
+// A broker may have ended the work of an earlier run, which has chosen another id for the copy.
+static int learn_id(struct krestore *r, struct krestore_topic *t)
+{
+    struct kshell *k = r->k;
+    for (struct mono began = k->env->now;;) {
+        struct kmanage_topics op = {.names = &t->name, .names_n = 1};
+        kmanage_topics_begin(kshell_task(k, &op.task));
+        int code = kshell_wait(k, &op.task);
+        const struct kmanage_topic *is = code == CLI_OK ? kmanage_topic_find(&op, t->name) : NULL;
+        bool is_known = is && memcmp(&is->id, &t->id, KSAVED_COPY_ID_BYTES) == 0;
+        t->id = is_known ? is->id : t->id;
+        ktask_fini(&op.task);
+        if (code != CLI_OK || is_known || mono_diff_ms(k->env->now, began) > k->timeout_ms) {
+            return code;
+        }
+        if (!kshell_sleep(k, KRESTORE_POLL_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    }
 }
 
 int krestore_topics(struct krestore *r)
 {
     struct kshell *k = r->k;
-    int32_t jobs_n = TOPICS_PER_BROKER * r->present.metadata->brokers_n, ended = 0;
-    struct job *jobs = make_jobs(r, jobs_n);
+    int32_t jobs_n, ended = 0;
+    struct job *jobs = make_jobs(r, &jobs_n);
+    if (!jobs_n) {
+        return kshell_refuse(k, "no broker that can restore topics is running");
+    }
     r->replicas_max = r->present.metadata->brokers_n + DOWN_MAX;
     for (int32_t i = 0; i < r->saved->defaults_n; i++) {
         const struct saved_setting *x = &r->saved->defaults[i];
@@ -237,5 +275,92 @@ int krestore_topics(struct krestore *r)
         code = code == CLI_OK && has_work && !kshell_sleep(k, KRESTORE_POLL_MS) ? CLI_INTERRUPTED
                                                                                 : code;
     }
+    for (struct krestore_topic *t = r->topics; t < r->topics + r->topics_n && code == CLI_OK; t++) {
+        code = t->is_copy && t->state == KRESTORE_RESTORED ? learn_id(r, t) : code;
+    }
     return code;
+}
+
+// ---- the followers
+
+struct lag {
+    int64_t replicas; // on brokers that run, and not in sync
+    int64_t bytes;    // of all replicas of those partitions, if the sizes were requested
+    const struct krestore_topic *example;
+};
+
+static bool is_running(const struct metadata_response *m, int32_t id)
+{
+    for (int32_t i = 0; i < m->brokers_n; i++) {
+        if (m->brokers[i].node_id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// The broker that answers may not know a restored topic yet.
+static void add_lag(const struct kmanage_topics *now, const struct krestore_topic *t,
+                    struct lag *to)
+{
+    const struct kmanage_topic *is = kmanage_topic_find(now, t->name);
+    int64_t before = to->replicas;
+    to->replicas +=
+        t->state == KRESTORE_RESTORED && (!is || is->partitions_n < t->saved->partitions);
+    for (int32_t i = 0; is && i < is->partitions_n; i++) {
+        const struct kmanage_partition *p = &is->partitions[i];
+        for (int32_t k = 0; k < p->replicas_n; k++) {
+            if (!kcluster_ids_have(p->isr, p->isr_n, p->replicas[k]) &&
+                is_running(now->metadata, p->replicas[k])) {
+                to->replicas++;
+                kmanage_add(&to->bytes, p->all_bytes);
+            }
+        }
+    }
+    to->example = to->replicas > before ? t : to->example;
+}
+
+static int measure_lag(struct krestore *r, unsigned details, struct lag *lag)
+{
+    struct kmanage_topics now = {.details = details};
+    kmanage_topics_begin(kshell_task(r->k, &now.task));
+    int code = kshell_wait(r->k, &now.task);
+    *lag = (struct lag){0};
+    for (const struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
+        bool is_new = t->state == KRESTORE_RESTORED ||
+                      (t->state == KRESTORE_PRESENT && (r->is_repeated || r->k->args.n));
+        if (code == CLI_OK && is_new) {
+            add_lag(&now, t, lag);
+        }
+    }
+    ktask_fini(&now.task);
+    return code;
+}
+
+// Until then one disk has the only copy of a topic. It gives up when the replicas have stopped
+// growing.
+int krestore_await_followers(struct krestore *r)
+{
+    struct kshell *k = r->k;
+    struct lag lag, before = {0};
+    for (struct mono checked = k->env->now;;) {
+        bool checks = mono_diff_ms(k->env->now, checked) >= STALL_MS + k->timeout_ms;
+        int code = measure_lag(r, checks ? KMANAGE_WITH_SIZES : 0, &lag);
+        if (code != CLI_OK || !lag.replicas) {
+            return code;
+        }
+        if (checks && lag.replicas == before.replicas && lag.bytes == before.bytes) {
+            krestore_add(r, &r->failures,
+                         "%lld replicas do not catch up, such as one of %s; `reeve kafka status` "
+                         "says why",
+                         (long long)lag.replicas, name_of(r, lag.example));
+            return CLI_OK;
+        }
+        before = checks ? lag : before;
+        checked = checks ? k->env->now : checked;
+        out_progress(&k->out, "waiting for %lld replicas to catch up", (long long)lag.replicas);
+        if (!kshell_sleep(k, KRESTORE_POLL_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    }
 }

@@ -5,6 +5,7 @@
 #include "broker/backup/inspection.h"
 #include "broker/backup/recovery.h"
 #include "broker/inbound/api/handlers.h"
+#include "broker/replication/backup/restore.h"
 
 #define TOO_MANY "too many checks and restores are running"
 
@@ -40,7 +41,8 @@ void kserve_restore_cluster(struct khandlers *h, struct krequest *r)
     if (h->bucket_requests >= REQUESTS_MAX) {
         op->response.error_code = KERR_THROTTLING_QUOTA_EXCEEDED;
         op->response.error_message = SLICE_LIT(TOO_MANY);
-    } else if (krecovery_begin(h->replicas->remote, op)) {
+        op->response.knows_points = true;
+    } else if (krecovery_begin(h->restores->backups, op)) {
         wait_for(r, &op->transfer);
         return;
     }
@@ -59,7 +61,7 @@ void kserve_verify_tier(struct khandlers *h, struct krequest *r)
     if (h->bucket_requests >= REQUESTS_MAX) {
         op->response.error_code = KERR_THROTTLING_QUOTA_EXCEEDED;
         op->response.error_message = SLICE_LIT(TOO_MANY);
-    } else if (kinspection_begin(h->replicas->remote, h->replicas, op)) {
+    } else if (kinspection_begin(h->restores->backups, op)) {
         wait_for(r, &op->transfer);
         return;
     }

@@ -34,7 +34,7 @@ static int end(void **state)
 
 static struct karchive archive(uint8_t generation)
 {
-    return (struct karchive){&rig.call, "p/", {{generation}}, &rig.mem};
+    return (struct karchive){&rig.call, "p/", {{generation}}, .mem = &rig.mem};
 }
 
 // Each letter is the name of a tiered topic, and the first byte of its id.

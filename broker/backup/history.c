@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/backup/history.h"
+
+enum {
+    GAPLESS_SEARCH_MAX = 240, // points, each of which is downloaded
+    POINTS_MAX = 300000       // the newest; more do not fit into a response
+};
+
+bool khistory_wish_of(const struct restore_cluster_request *q, struct kchoice_wish *wish)
+{
+    *wish = (struct kchoice_wish){.has_name = q->point.n};
+    if (wish->has_name) {
+        return kpoint_name_parse(q->point, &wish->name);
+    }
+    wish->generation = q->generation;
+    wish->until_ms = q->until_ms;
+    wish->is_complete = !q->takes_incomplete;
+    return true;
+}
+
+struct restore_point khistory_describe(const struct kpoint_name *name, struct arena *mem)
+{
+    return (struct restore_point){slice_str(kpoint_name_fmt(mem, "", name)), name->round,
+                                  name->time_ms, name->generation};
+}
+
+static void add_dropped(const struct backup_point *p, struct arena *mem, struct restore_choice *to)
+{
+    to->dropped = kmsg_make(mem, &kmsg_restore_dropped_topic, p->topics_n);
+    for (int32_t i = 0; i < p->topics_n; i++) {
+        const struct backup_topic *t = &p->topics[i];
+        if (t->last_round >= 0) {
+            to->dropped[to->dropped_n++] =
+                (struct restore_dropped_topic){arena_copy(mem, t->name), t->id, t->last_round};
+        }
+    }
+}
+
+// The deletion of such a topic may still be under way, and would remove its objects.
+static void add_spent(const struct backup_point *p, struct arena *mem, struct restore_choice *to)
+{
+    to->spent_ids = arena_alloc(mem, ((size_t)p->topics_n + 1) * sizeof(*to->spent_ids));
+    for (int32_t i = 0; i < p->topics_n; i++) {
+        if (!kchoice_is_gone(&p->topics[i])) {
+            to->spent_ids[to->spent_ids_n++] = p->topics[i].id;
+        }
+    }
+}
+
+static enum err find_gapless(const struct karchive *a, const struct kchoice *c,
+                             struct restore_choice *to)
+{
+    struct arena mem = {0};
+    enum err e = ERR_OK;
+    int left = GAPLESS_SEARCH_MAX;
+    for (size_t i = c->listing.points_n; i-- > 0 && left && !e && !to->gapless.name.n;) {
+        const struct kpoint_name *name = &c->listing.points[i];
+        struct backup_point *p;
+        if (name->round >= c->point->round) {
+            continue;
+        }
+        left--;
+        arena_reset(&mem);
+        e = kpoint_get(a->call, a->prefix, name, &mem, &p);
+        if (!e && !p->gap_count) {
+            to->gapless = khistory_describe(name, a->mem);
+        }
+        e = e == ERR_NOTFOUND || e == ERR_CORRUPT ? ERR_OK : e;
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+static void add_gaps(const struct backup_point *p, struct arena *mem, struct restore_choice *to)
+{
+    to->gap_count = p->gap_count;
+    to->gaps = arena_alloc(mem, ((size_t)p->gaps_n + 1) * sizeof(*to->gaps));
+    for (int32_t i = 0; i < p->gaps_n; i++) {
+        to->gaps[to->gaps_n++] = arena_copy(mem, p->gaps[i]);
+    }
+}
+
+enum err khistory_choose(const struct karchive *a, const struct restore_cluster_request *q,
+                         const struct kmsg_uuid *own, struct restore_choice *to)
+{
+    struct kchoice_wish wish;
+    struct kchoice c = {0};
+    (void)khistory_wish_of(q, &wish);
+    wish.round_limit = q->round >= 0 && q->round < INT64_MAX ? q->round + 1 : 0;
+    wish.topics = q->topics;
+    wish.topics_n = q->topics_n;
+    enum err e = kchoice_make(&c, a->call, a->prefix, &wish, false);
+    to->skipped = c.skipped;
+    to->flawed_round = c.flawed_round;
+    to->flaw = arena_copy(a->mem, slice_str(c.flaw));
+    if (!e && c.newest && memcmp(&c.newest->generation, own, sizeof(*own)) == 0) {
+        add_spent(c.newest, a->mem, to);
+    }
+    if (!e && c.point) {
+        struct kpoint_name name = kpoint_name_of(c.point);
+        to->point = khistory_describe(&name, a->mem);
+        add_dropped(c.point, a->mem, to);
+        add_gaps(c.point, a->mem, to);
+        e = to->gap_count ? find_gapless(a, &c, to) : ERR_OK;
+    }
+    kchoice_fini(&c);
+    return e;
+}
+
+enum err khistory_list(const struct karchive *a, struct restore_cluster_response *to)
+{
+    struct kchoice c = {0};
+    enum err e = kchoice_make(&c, a->call, a->prefix, &(struct kchoice_wish){0}, false);
+    size_t n = c.listing.points_n, first = n > POINTS_MAX ? n - POINTS_MAX : 0;
+    to->points = kmsg_make(a->mem, &kmsg_restore_point, (int32_t)(n - first));
+    for (size_t i = first; i < n && !e; i++) {
+        to->points[to->points_n++] = khistory_describe(&c.listing.points[i], a->mem);
+    }
+    if (!e && c.newest) {
+        add_dropped(c.newest, a->mem, &to->choice);
+    }
+    kchoice_fini(&c);
+    return e;
+}
