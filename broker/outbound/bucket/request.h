@@ -19,7 +19,8 @@ struct ks3 {
     int attempts; // 0: not set
     bool checks_certificates, checks_checksums;
     struct ks3_credentials credentials;
-    _Atomic bool has_told_of_parts, has_told_of_aborts; // each warning comes once
+    _Atomic bool has_told_of_parts;    // that the store refuses them
+    _Atomic int64_t no_parts_until_ns; // after an abort was denied
 };
 
 struct ks3_request {

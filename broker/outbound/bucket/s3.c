@@ -162,6 +162,7 @@ struct kbucket *kbucket_s3_new(struct env *env, const struct kremote_settings *s
     struct ks3 *s = mem_alloc(sizeof(*s));
     *s = (struct ks3){.bucket = {.ops = &ops, .env = env, .part_bytes = (uint64_t)set->part_bytes},
                       .attempts = set->attempts,
+                      .no_parts_until_ns = INT64_MIN,
                       .call_timeout_ms = set->call_timeout_ms,
                       .attempt_timeout_ms = set->attempt_timeout_ms,
                       .checks_certificates = set->checks_certificates,

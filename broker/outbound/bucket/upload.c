@@ -19,6 +19,7 @@ enum {
     ABORT_MS = 10 * 1000,
     LAST_ABORT_MS = 1000,           // after a cancellation
     RESULT_BYTES_MAX = 1024 * 1024, // the store sends blanks while it joins the parts
+    NO_PARTS_MS = 60 * 60 * 1000,
     PAGES_MAX = 100
 };
 
@@ -165,15 +166,16 @@ static enum err abort_upload(struct kbucket_call *c, const char *name, const cha
     return ks3_request_fini(&r, e == ERR_NOTFOUND ? ERR_OK : e);
 }
 
+// Without the right to abort, each retry of the caller would leave more parts behind.
 static void give_up(struct upload *u)
 {
     char why[KBUCKET_WHY_MAX];
     memcpy(why, u->c->why, sizeof(why));
-    if (abort_upload(u->c, u->name, u->id) == ERR_DENIED &&
-        !atomic_exchange(&u->s->has_told_of_aborts, true)) {
+    if (abort_upload(u->c, u->name, u->id) == ERR_DENIED) {
+        u->s->no_parts_until_ns = mono_add_ms(kbucket_now(u->c), NO_PARTS_MS).ns;
         log_warn(&u->s->bucket.env->log,
-                 "the parts of a failed upload stay in %s; grant s3:AbortMultipartUpload, or let "
-                 "a lifecycle rule remove them: %s",
+                 "the parts of a failed upload stay in %s, so for an hour each object goes in one "
+                 "request; grant s3:AbortMultipartUpload: %s",
                  u->s->bucket.name, u->c->why);
     }
     memcpy(u->c->why, why, sizeof(why));
@@ -226,6 +228,18 @@ static enum err sum_again(struct upload *u, struct kbucket_sum *sum, uint8_t md5
                    : kbucket_fail(u->c, ERR_CORRUPT, "the content does not match its checksum");
 }
 
+static enum err put_unparted(struct upload *u, const char *etag)
+{
+    if (!u->body->sum) {
+        return put_whole(u, u->body->md5, etag);
+    }
+    struct kbucket_sum sum;
+    uint8_t md5[KBUCKET_MD5];
+    enum err e = sum_again(u, &sum, md5);
+    kbucket_sum_fini(&sum);
+    return e ? e : put_whole(u, md5, etag);
+}
+
 // A policy, a proxy or a simple store may allow only plain writes.
 static enum err put_large(struct upload *u)
 {
@@ -234,17 +248,17 @@ static enum err put_large(struct upload *u)
     const struct kbucket_sum *given = u->body->sum;
     enum err e = given ? ERR_OK : sum_again(u, &own, md5);
     e = e ? e : put_parts(u, given ? given : &own);
-    if (e == ERR_DENIED) {
-        const char *why = arena_fmt(&u->mem, "%s", u->c->why);
-        e = given ? sum_again(u, &own, md5) : ERR_OK;
-        e = e ? e : put_whole(u, md5, NULL);
-        if (!e && !atomic_exchange(&u->s->has_told_of_parts, true)) {
-            log_warn(&u->s->bucket.env->log,
-                     "%s refuses a multipart upload, so the object went in one request: %s",
-                     u->s->bucket.name, why);
-        }
-    }
     kbucket_sum_fini(&own);
+    if (e != ERR_DENIED) {
+        return e;
+    }
+    const char *why = arena_fmt(&u->mem, "%s", u->c->why);
+    e = put_unparted(u, NULL);
+    if (!e && !atomic_exchange(&u->s->has_told_of_parts, true)) {
+        log_warn(&u->s->bucket.env->log,
+                 "%s refuses a multipart upload, so the object went in one request: %s",
+                 u->s->bucket.name, why);
+    }
     return e;
 }
 
@@ -258,8 +272,9 @@ enum err ks3_put(struct kbucket_call *c, const char *name, const struct kbucket_
                        .name = name,
                        .body = body,
                        .storage_class = is_own ? "" : s->storage_class};
-    enum err e =
-        body->size > s->bucket.part_bytes && !etag ? put_large(&u) : put_whole(&u, body->md5, etag);
+    bool has_parts =
+        body->size > s->bucket.part_bytes && !etag && kbucket_now(c).ns >= s->no_parts_until_ns;
+    enum err e = has_parts ? put_large(&u) : put_unparted(&u, etag);
     buf_fini(&u.parts);
     arena_fini(&u.mem);
     return e != ERR_NOTFOUND ? e : etag ? ERR_EXISTS : ERR_IO;

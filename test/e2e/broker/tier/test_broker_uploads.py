@@ -73,6 +73,7 @@ def test_a_segment_gets_over_a_link_that_breaks(tmp_path, kind):
     checks = {STORAGE + "aws.checksum.check.enabled": "true", "rsm.config.key.prefix": "a b+c=&/"}
     with (getattr(stores, kind)(tmp_path / "store") as store, Link(store, 7 * MB) as link,
           TieredCluster(tmp_path, ONE, {**link.properties, **checks}, store) as c):
+        store.put("first", os.urandom(5 * MB))  # SeaweedFS needs many seconds for its first ones
         log = close_a_segment(c, 12)
         assert log.wait_offloaded() == 12
         log.check()

@@ -131,7 +131,7 @@ static void a_success_without_a_result_is_a_failure(void **state)
     assert_true(bucket_rig_sent(r, 0, ABORT));
 }
 
-static void a_failure_is_reported_even_if_the_abort_is_denied(void **state)
+static void after_a_denied_abort_no_parts_go_for_an_hour(void **state)
 {
     struct bucket_rig *r = *state;
     accept_parts(r, 1);
@@ -140,7 +140,10 @@ static void a_failure_is_reported_even_if_the_abort_is_denied(void **state)
     assert_int_equal(put_summed(r, content), ERR_NOSPACE);
     assert_non_null(strstr(r->call.why, "part 2: the store is full"));
     assert_true(fake_env_logged(r->f, "grant s3:AbortMultipartUpload"));
+    bucket_rig_reply(r, 200, "etag: 1\n", "");
+    assert_int_equal(put_summed(r, content), ERR_OK);
 
+    fake_env_pass_ms(r->f, 3600000);
     accept_parts(r, 1);
     bucket_rig_reply(r, 404, "", ERROR("NoSuchUpload"));
     bucket_rig_reply(r, 404, "", ERROR("NoSuchUpload"));
@@ -322,7 +325,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(only_the_part_that_fails_is_sent_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_success_without_a_result_is_a_failure, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failure_is_reported_even_if_the_abort_is_denied, set_up,
+        cmocka_unit_test_setup_teardown(after_a_denied_abort_no_parts_go_for_an_hour, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_cancelled_upload_is_aborted_quickly, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_store_that_refuses_parts_gets_the_whole, set_up,
