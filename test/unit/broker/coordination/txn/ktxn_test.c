@@ -757,6 +757,83 @@ static void test_a_durable_commit_waits_for_its_offsets(void **state)
     }
 }
 
+static void hold(struct ktxn_rig *r, bool holds)
+{
+    ktxn_rig_step(r, 0, (struct kcoord_event){.type = holds ? KCOORD_HOLD : KCOORD_RELEASE});
+}
+
+static void count_commit(void *n, struct slice id, int64_t decided_ms)
+{
+    assert_true(slice_eq_str(id, ID));
+    assert_true(decided_ms > 0);
+    ++*(int *)n;
+}
+
+static int count_commits(const struct ktxn_rig *r, int broker)
+{
+    int n = 0;
+    ktxn_visit_commits(r->coords[broker], count_commit, &n);
+    return n;
+}
+
+static void test_a_held_commit_waits_and_does_not_time_out(void **state)
+{
+    (void)state;
+    enum { RELEASED, MOVED, FENCED };
+    static const int16_t results[] = {0, KERR_NOT_COORDINATOR, KERR_CONCURRENT_TRANSACTIONS};
+    for (int i = 0; i < 6; i++) {
+        struct ktxn_rig r;
+        ktxn_rig_open(&r);
+        hold(&r, true);
+        int32_t partition = ktext_partition(SLICE_LIT(ID), KTXN_RIG_PARTS);
+        ktxn_rig_lead(&r, partition, 0, 0); // it is loaded during the hold
+        struct producer p = init(&r);
+        assert_int_equal(add(&r, p, "a", 0), 0);
+        struct end_txn_request q = {SLICE_LIT(ID), p.id, p.epoch, true};
+        const struct ktxn_ask *a = ktxn_rig_ask(&r, ID, KAPI_end_txn, i % 2 ? 5 : 3, &q);
+        ktxn_rig_pass(&r, 61000);
+        assert_null(a->answer);
+        assert_state(&r, "Ongoing", 1);
+        assert_int_equal(count_commits(&r, 0), 0);
+        if (i / 2 == MOVED) {
+            ktxn_rig_lead(&r, partition, 1, 0);
+        } else if (i / 2 == FENCED) {
+            assert_int_equal(init(&r).error, KERR_CONCURRENT_TRANSACTIONS);
+        }
+        hold(&r, false);
+        assert_int_equal(((const struct end_txn_response *)a->answer)->error_code, results[i / 2]);
+        assert_int_equal(count_commits(&r, 0), i / 2 == RELEASED);
+        assert_int_equal(ktxn_is_loaded(r.coords[0], partition), i / 2 != MOVED);
+        ktxn_rig_close(&r);
+    }
+}
+
+static void test_a_hold_lets_aborts_and_decided_commits_go_on(void **state)
+{
+    (void)state;
+    struct ktxn_rig r;
+    ktxn_rig_open(&r);
+    struct producer p = init(&r);
+    assert_int_equal(add(&r, p, "a", 0), 0);
+    r.hold_writes = true;
+    ktxn_rig_ask(&r, ID, KAPI_end_txn, 3,
+                 &(struct end_txn_request){SLICE_LIT(ID), p.id, p.epoch, true});
+    assert_int_equal(count_commits(&r, 0), 1);
+    r.hold_writes = false;
+    hold(&r, true);
+    assert_state(&r, "PrepareCommit", 1);
+    ktxn_rig_lead(&r, r.marks[0].partition, 0, 0);
+    assert_int_equal(count_commits(&r, 0), 1);
+    while (r.marks_n) {
+        ktxn_rig_marked(&r);
+    }
+    assert_int_equal(count_commits(&r, 0), 0);
+    assert_int_equal(add(&r, p, "a", 0), 0);
+    assert_int_equal(end(&r, p, false), 0);
+    assert_int_equal(count_commits(&r, 0), 0);
+    ktxn_rig_close(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -785,6 +862,8 @@ int main(void)
         cmocka_unit_test(test_a_fenced_producer_gets_no_epoch),
         cmocka_unit_test(test_the_level_decides_on_the_format),
         cmocka_unit_test(test_list_by_pattern),
+        cmocka_unit_test(test_a_held_commit_waits_and_does_not_time_out),
+        cmocka_unit_test(test_a_hold_lets_aborts_and_decided_commits_go_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
 
 #define COMPACTED "log.segment.bytes=200\nlog.cleanup.policy=compact\n"
@@ -135,6 +136,36 @@ static void test_deleted_meanwhile(void **state)
     }
 }
 
+// The limit comes before the compaction, or after the job that has chosen its segments.
+static void test_records_above_a_limit_replace_nothing(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct krig *r = begin(COMPACTED);
+        struct kstore_log *log = &kreplica_get(&r->b->replicas, SLICE_LIT("t"), 0)->log;
+        struct env_job *job = NULL;
+        krig_pass(r, BACKOFF_MS);
+        while (is_late && !r->b->store.cleaner.compaction) {
+            if (job) {
+                krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
+            }
+            kbroker_turn(r->b);
+            assert_non_null(job = krig_run_any(r));
+        }
+        kstore_limit_compaction(log, 2);
+        if (job) {
+            krig_step(r, (struct env_event){.type = ENV_JOB_DONE, .job = job});
+        }
+        krig_pass_ms(r, SYNCED_MS);
+        krig_pass_ms(r, BACKOFF_MS);
+        assert_true(first_file_has(r, "old"));
+        kstore_limit_compaction(log, INT64_MAX);
+        krig_pass_ms(r, BACKOFF_MS);
+        assert_false(first_file_has(r, "old"));
+        krig_free(&r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +173,7 @@ int main(void)
         cmocka_unit_test(test_settings),
         cmocka_unit_test(test_settings_at_run_time),
         cmocka_unit_test(test_deleted_meanwhile),
+        cmocka_unit_test(test_records_above_a_limit_replace_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
