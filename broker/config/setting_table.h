@@ -51,6 +51,7 @@ enum ksetting_flag {
     KSETTING_LENIENT = 1 << 12, // an invalid value in the file gets a warning, and the default
     KSETTING_OAUTH = 1 << 13,   // it has an effect only if a listener has OAUTHBEARER
     KSETTING_REMOTE = 1 << 14,  // in the file, it has an effect only with tiered storage
+    KSETTING_OWN = 1 << 15,     // no release of Kafka has this key of a topic
     // A key with one of the following flags has no effect.
     KSETTING_IDLE = 1 << 3,    // harmless to ignore, so one warning lists all such keys
     KSETTING_MISSED = 1 << 4,  // a value other than the default gets a warning of its own

@@ -72,7 +72,8 @@ static struct slice checked_value(struct kexport *x, uint32_t node, const struct
 static struct slice topic_value(struct kexport *x, uint32_t node, struct kcluster_setting s)
 {
     const struct ksetting *k = ktopic_setting_find(s.key);
-    if (!k || (k->flags & KSETTING_NEW && x->level < KEXPORT_LEVEL_4_4)) {
+    if (!k || k->flags & KSETTING_OWN ||
+        (k->flags & KSETTING_NEW && x->level < KEXPORT_LEVEL_4_4)) {
         note(x, node, s.key, "is left out, because this release of Kafka has no such key");
         return SLICE_NULL;
     }

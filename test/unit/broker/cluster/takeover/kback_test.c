@@ -201,6 +201,7 @@ static void test_settings_fit_the_release(void **state)
     struct slice sealed = ksealed_make("key", SLICE_LIT("pw"), SLICE_LIT("salt"), &r.mem);
     configure(&r, "brokers/1", arena_fmt(&r.mem, "\"a.password\":\"%.*s\"", SLICE_ARG(sealed)));
     configure(&r, "topics/t",
+              "\"remote.log.backup.enable\":\"true\","
               "\"segment.bytes\":\"99\",\"message.format.version\":\"2.8\",\"odd\":\"1\"");
     configure(&r, "groups/a%2Fb", "\"share.auto.offset.reset\":\"earliest\"");
     put(&r, "/brokers/topics/gone", "{\"partitions\":{\"0\":[1]}}");
