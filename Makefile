@@ -235,7 +235,7 @@ ALL_FUZZ := $(patsubst %,$(BUILD)/fuzz/obj/%.o,recipes/jview sim/crashdisk src/n
             $(addprefix $(SUPPORT)/,disk_kit fake_env fake_net kgroup_rig kraft_kit plog_kit \
             serve_rig token_kit) \
             src/fle/poll $(addprefix broker/cluster/quorum/,founding nodes status) \
-            broker/cluster/takeover/folders broker/replication/backup/state \
+            broker/cluster/takeover/folders $(addprefix broker/replication/backup/,point state) \
             broker/replication/remote/claim broker/replication/timeline/entries \
             $(addprefix broker/operate/manage/,fetched file_scan record_json kcat_json)) \
             $(call archives,fuzz,$(FUZZED))

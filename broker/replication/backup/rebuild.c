@@ -46,7 +46,6 @@ struct kbackup_progress {
 
     struct kbackup_survey survey;
     uint32_t chunk_bytes; // of one read; its buffer may grow to twice that
-    int64_t from;         // the log takes no batch below this offset from the pieces
     size_t piece;         // the one that is being fetched
     uint32_t at, crc;     // of its bytes so far
     int64_t end_before;   // of the log, without that piece
@@ -206,7 +205,7 @@ static bool check_piece(const struct kbackup_progress *g, struct slice *wanted, 
         if (kbatch_last_offset(&b) >= p->end || b.leader_epoch > p->epoch) {
             return false;
         }
-        *wanted = kbatch_last_offset(&b) < g->from ? in : *wanted;
+        *wanted = kbatch_last_offset(&b) < g->survey.copied_end ? in : *wanted;
     }
     wanted->n -= in.n;
     *used -= in.n;
@@ -326,7 +325,8 @@ static void fetch_from(struct kbackup_rebuild *r, size_t piece)
         must(g->segment);
         g->reach = g->reach < s->copied_end ? g->reach : s->copied_end;
     }
-    for (g->piece = piece; g->piece < n && (piece_of(g)->end <= g->from || !piece_of(g)->size);) {
+    for (g->piece = piece;
+         g->piece < n && (piece_of(g)->end <= s->copied_end || !piece_of(g)->size);) {
         g->piece++;
     }
     g->position = g->at = g->crc = 0;
@@ -390,47 +390,19 @@ static bool has_more_than(const struct kbackup_rebuild *r, const struct kreplica
            plog_epochs_at(&s->epochs, end - 1) >= plog_epochs_at(&p->epochs, own_end - 1);
 }
 
-// Whether the pieces go on where the replica's log ends. A piece that compaction has thinned may
-// lack the tombstone for one of its records.
-static bool continues(const struct kbackup_survey *s, const struct kreplica *p)
-{
-    int64_t own_end = p->log.state.end;
-    int32_t epoch = plog_epochs_at(&p->epochs, own_end - 1);
-    bool does = own_end > p->log.state.start && own_end >= s->copied_end && epoch >= 0 &&
-                epoch == plog_epochs_at(&s->epochs, own_end - 1);
-    for (size_t i = 0; i < s->state.pieces.n && does; i++) {
-        does = s->state.pieces.v[i].end <= own_end || !s->state.pieces.v[i].is_sparse;
-    }
-    return does;
-}
-
-static void refill(struct kbackup_rebuild *r)
-{
-    struct kbackup_progress *g = r->progress;
-    r->last_epoch = r->replica->core.epoch;
-    if (r->only_lists || !has_more_than(r, r->replica)) {
-        proceed(r, LIST);
-    } else if (continues(&g->survey, r->replica)) {
-        g->from = r->kept_end = r->end = r->replica->log.state.end;
-        fetch_from(r, 0);
-    } else {
-        proceed(r, BEGIN);
-    }
-}
-
 static void on_surveyed(struct kbackup_rebuild *r)
 {
     struct kbackup_progress *g = r->progress;
     const struct kbackup_survey *s = &g->survey;
     r->backup_ms = s->state.writes ? s->state.time_ms : -1;
-    g->from = s->copied_end;
     g->next = s->start;
     if (s->last_epoch >= EPOCH_MAX) {
         finish(r, KERR_CORRUPT_MESSAGE, "An object has a leader epoch that is too high");
     } else if (s->has_hole && !r->target->accepts_holes) {
         finish(r, KERR_CORRUPT_MESSAGE, NULL);
     } else if (r->replica) {
-        refill(r);
+        r->last_epoch = r->replica->core.epoch;
+        proceed(r, !r->only_lists && has_more_than(r, r->replica) ? BEGIN : LIST);
     } else {
         r->last_epoch = s->last_epoch + 1;
         proceed(r, s->copied_end || s->state.pieces.n ? OPEN : LIST);

@@ -29,9 +29,9 @@ struct kbackup_rebuild {
     // Set by the caller, who zeroes the rest.
     struct kbackup_target *target;
     int32_t index;
-    // Or NULL. Its log is extended or replaced if the bucket has more, and otherwise `end` stays 0.
-    // The caller discards the operation before that log is closed. The listing of the points is not
-    // older than its condition.next_refill.
+    // Or NULL. Its log is replaced if the bucket has more, and otherwise `end` stays 0. The caller
+    // discards the operation before that log is closed. The listing of the points is not older than
+    // its condition.next_refill.
     struct kreplica *replica;
     bool only_lists; // the log of that replica stays as it is
     void (*done)(struct kbackup_rebuild *r);
@@ -40,7 +40,6 @@ struct kbackup_rebuild {
     int16_t error;
     struct slice text; // sentences about the error, or else about what is missing; null: none
     int64_t start, end, backup_ms;
-    int64_t kept_end;   // the replica has kept its own records below this offset
     int32_t last_epoch; // no object and no record has a higher one
     int32_t aborted_transactions;
 

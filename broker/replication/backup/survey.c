@@ -402,10 +402,10 @@ static const struct ktier_segment *find_newer(const struct kbackup_survey *s)
 static const struct ktier_segment *find_base(const struct kbackup_survey *s, int64_t offset)
 {
     const struct ktier_segment *best = NULL;
+    int64_t limit = s->is_of_point || is_exact(s) ? s->state.end : INT64_MAX;
     for (size_t i = ktier_list_seek(&s->list, offset - 1); i < s->list.n; i++) {
         const struct ktier_segment *g = &s->list.v[i];
-        if (g->start <= offset && g->end >= (best ? best->end : offset) &&
-            (!is_exact(s) || g->end <= s->state.end) &&
+        if (g->start <= offset && g->end >= (best ? best->end : offset) && g->end <= limit &&
             ktier_segment_valid_end(g, &s->epochs) == g->end) {
             best = g;
         }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which log a restore finds among the objects of a partition, in a folder on the crash disk.
+// Which point and log a restore finds among the objects, in a folder on the crash disk.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/config/remote.h"
+#include "broker/replication/backup/choice.h"
 #include "broker/replication/backup/survey.h"
 #include "broker/replication/remote/objects.h"
 #include "broker/storage/producers/producers.h"
@@ -25,7 +26,8 @@ struct rig {
     struct kbucket_call call;
     struct plog_epochs epochs; // of the present leader
     uint8_t segments;
-    struct kbackup_survey s;
+    struct kbackup_survey s, given;
+    struct kchoice choice;
     struct arena mem;
 };
 
@@ -34,7 +36,8 @@ static int begin(void **state)
     static const struct kremote_settings remote = {.kind = KREMOTE_FOLDER, .root = ROOT};
     static const struct ksettings set = {.remote = &remote};
     static struct rig r;
-    r = (struct rig){.f = fake_env_new(1)};
+    r = (struct rig){.f = fake_env_new(1),
+                     .given = {.prefix = PREFIX, .of = partition, .is_tiered = true}};
     assert_int_equal(r.f->env.ops->make_dir(&r.f->env, ROOT), ERR_OK);
     r.bucket = kbucket_new(&r.f->env, &set);
     kbucket_call_init(&r.call, r.bucket);
@@ -47,6 +50,7 @@ static int end(void **state)
 {
     struct rig *r = *state;
     kbackup_survey_fini(&r->s);
+    kchoice_fini(&r->choice);
     plog_epochs_fini(&r->epochs);
     kbucket_free(&r->bucket);
     fake_env_free(&r->f);
@@ -141,6 +145,7 @@ static void put_state(struct rig *r, int64_t start, int64_t tail, int64_t end)
     struct kbackup_piece p = {.start = tail, .end = end, .size = 1};
     struct kbackup_state s = {.leader_epoch = plog_epochs_latest(&r->epochs),
                               .writes = 1,
+                              .time_ms = 500,
                               .start = start,
                               .end = end,
                               .epochs = r->epochs,
@@ -172,7 +177,7 @@ static void expect(struct rig *r, int64_t start, int64_t copied_end, size_t piec
                    const char *missing)
 {
     kbackup_survey_fini(&r->s);
-    r->s = (struct kbackup_survey){.prefix = PREFIX, .of = partition, .is_tiered = true};
+    r->s = r->given;
     assert_int_equal(kbackup_survey_run(&r->s, &r->call), ERR_OK);
     const char *text = arena_fmt(&r->mem, "%.*s", SLICE_ARG(buf_slice(&r->s.missing)));
     if (!*missing || !strstr(text, missing)) {
@@ -349,6 +354,171 @@ static void a_damaged_state_leaves_the_segments(void **state)
     expect(r, 0, 10, 0, true, KBACKUP_STATE " is damaged");
 }
 
+// ---- restore points
+
+// It has one extent from `floor` on, in a pack of its own. Its last segment is the latest one, and
+// has ten offsets. Its time is 100 times its round.
+static struct backup_point *make_point(struct rig *r, int64_t round, int64_t start, int64_t floor,
+                                       int64_t end)
+{
+    struct backup_point *p = kmsg_make(&r->mem, &kmsg_backup_point, 1);
+    struct backup_partition *x = kmsg_make(&r->mem, &kmsg_backup_partition, 1);
+    *p = (struct backup_point){.round = round,
+                               .time_ms = 100 * round,
+                               .topics = kmsg_make(&r->mem, &kmsg_backup_topic, 1),
+                               .topics_n = 1,
+                               .packs = kmsg_make(&r->mem, &kmsg_backup_pack, 1),
+                               .packs_n = 1};
+    *p->topics = (struct backup_topic){{{1}}, partition.topic, -1, x, 1};
+    *p->packs = (struct backup_pack){.round = round, .size = 4};
+    x->log =
+        (struct backup_log){plog_epochs_latest(&r->epochs),
+                            start,
+                            floor,
+                            {{r->segments}},
+                            floor - 10,
+                            .epochs = kmsg_make(&r->mem, &kmsg_backup_epoch, (int32_t)r->epochs.n)};
+    for (size_t i = 0; i < r->epochs.n; i++) {
+        x->log.epochs[x->log.epochs_n++] =
+            (struct backup_epoch){r->epochs.v[i].epoch, r->epochs.v[i].start};
+    }
+    x->saved =
+        (struct backup_chain){end, -1, kmsg_make(&r->mem, &kmsg_backup_extent, 1), floor < end};
+    *x->saved.extents = (struct backup_extent){floor, end, round, .size = 4};
+    return p;
+}
+
+static void a_restore_ends_with_its_point(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 10);
+    r->given.point = make_point(r, 1, 2, 10, 15);
+    const char *later = put_segment(r, 10, 20);
+    put_state(r, 2, 20, 25);
+    expect(r, 2, 10, 1, false, "");
+    assert_int_equal(r->s.state.end, 15);
+    remove_object(r, put_segment(r, 20, 30), KTIER_LOG);
+    expect(r, 2, 10, 1, false, "");
+
+    r->given.point = make_point(r, 1, 2, 15, 15);
+    expect(r, 2, 15, 0, false, "");
+    expect_open_transactions(r, 0, 15);
+    remove_object(r, later, KTIER_MANIFEST);
+    expect(r, 15, 15, 0, true, "offsets 10 to 14");
+}
+
+static void a_replica_takes_later_segments_only_of_its_history(void **state)
+{
+    struct rig *r = *state;
+    put_segment(r, 0, 10);
+    r->given.point = make_point(r, 1, 0, 10, 15);
+    r->given.is_for_replica = true;
+    put_segment(r, 10, 20);
+    expect(r, 0, 20, 0, false, "");
+
+    struct backup_point *restored = make_point(r, 2, 0, 10, 15);
+    r->given.replica_epoch = restored->topics->partitions->log.leader_epoch = 7;
+    r->given.point = restored;
+    expect(r, 0, 10, 1, false, "");
+    plog_epochs_assign(&r->epochs, 9, 15); // of another owner
+    put_segment(r, 15, 25);
+    expect(r, 0, 10, 1, false, "");
+}
+
+static void a_gap_takes_an_old_state_that_has_more(void **state)
+{
+    struct rig *r = *state;
+    struct backup_point *p = make_point(r, 1, 0, 0, 15);
+    p->topics->partitions->gap = KPOINT_OFFLINE;
+    r->given.point = p;
+    put_state(r, 0, 0, 15);
+    expect(r, 0, 0, 1, false, "had no leader");
+    plog_epochs_assign(&r->epochs, 1, 10);
+    put_state(r, 0, 0, 12);
+    expect(r, 0, 0, 1, false, "");
+    assert_int_equal(r->s.state.end, 12);
+    r->given.until_ms = 499;
+    expect(r, 0, 0, 1, false, "had no leader");
+    assert_int_equal(r->s.state.end, 15);
+}
+
+static void the_epoch_is_above_the_newest_point_and_all_segments(void **state)
+{
+    struct rig *r = *state;
+    _Atomic enum kbackup_folder folder = KSURVEY_UNSEEN;
+    r->given.topic_folder = &folder;
+    r->given.point = make_point(r, 1, 0, 0, 5);
+    plog_epochs_assign(&r->epochs, 4, 5);
+    r->given.newest = make_point(r, 2, 0, 0, 8);
+    expect(r, 0, 0, 1, false, "");
+    assert_int_equal(r->s.last_epoch, 4);
+    assert_int_equal(folder, KSURVEY_EMPTY);
+
+    folder = KSURVEY_UNSEEN;
+    plog_epochs_assign(&r->epochs, 6, 8);
+    put_segment(r, 0, 10);
+    expect(r, 0, 0, 1, false, "");
+    assert_int_equal(r->s.last_epoch, 6);
+}
+
+static const char *pack_name(struct rig *r, int64_t round)
+{
+    return kpoint_pack_fmt(&r->mem, PREFIX, round, 0);
+}
+
+static const char *put_point(struct rig *r, const struct backup_point *p)
+{
+    struct buf bytes = {0};
+    struct kpoint_name name = kpoint_name_of(p);
+    const char *object = kpoint_name_fmt(&r->mem, PREFIX, &name);
+    kpoint_encode(p, &bytes);
+    assert_int_equal(kbucket_put(&r->call, object, buf_slice(&bytes)), ERR_OK);
+    assert_int_equal(kbucket_put(&r->call, pack_name(r, p->round), SLICE_LIT("pack")), ERR_OK);
+    buf_fini(&bytes);
+    return object;
+}
+
+static void expect_choice(struct rig *r, struct kchoice_wish wish, int64_t round, int32_t skipped,
+                          const char *flaw)
+{
+    kchoice_fini(&r->choice);
+    assert_int_equal(kchoice_make(&r->choice, &r->call, PREFIX, &wish, false), ERR_OK);
+    assert_int_equal(r->choice.point ? r->choice.point->round : -1, round);
+    assert_int_equal(r->choice.skipped, skipped);
+    if (!*flaw || !strstr(r->choice.flaw, flaw)) {
+        assert_string_equal(r->choice.flaw, flaw);
+    }
+}
+
+static void the_newest_complete_point_is_chosen(void **state)
+{
+    struct rig *r = *state;
+    struct kchoice_wish complete = {.is_complete = true};
+    expect_choice(r, complete, -1, 0, "");
+    put_point(r, make_point(r, 1, 0, 0, 5));
+    const char *segment = put_segment(r, 0, 10);
+    put_point(r, make_point(r, 2, 0, 10, 12));
+    put_point(r, make_point(r, 3, 0, 10, 14));
+    const char *newest = put_point(r, make_point(r, 4, 0, 10, 16));
+    expect_choice(r, complete, 4, 0, "");
+    expect_choice(r, (struct kchoice_wish){.until_ms = 299}, 2, 0, "");
+    expect_choice(r, (struct kchoice_wish){.until_ms = 99}, -1, 0, "");
+    expect_choice(r, (struct kchoice_wish){.generation = {{1}}}, -1, 0, "");
+
+    spoil(r, newest, "");
+    expect_choice(r, complete, 3, 1, "is damaged");
+    assert_int_equal(r->choice.newest->round, 3);
+    remove_object(r, newest, "");
+    assert_int_equal(kbucket_put(&r->call, pack_name(r, 3), SLICE_LIT("cut")), ERR_OK);
+    expect_choice(r, complete, 2, 1, pack_name(r, 3));
+    remove_object(r, segment, KTIER_INDEXES);
+    expect_choice(r, complete, 1, 2, pack_name(r, 3));
+    expect_choice(r, (struct kchoice_wish){.is_complete = true, .topics = &SLICE_LIT("u"), 1}, 3, 0,
+                  "");
+    remove_object(r, pack_name(r, 1), "");
+    expect_choice(r, complete, 3, 0, pack_name(r, 3));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -363,6 +533,11 @@ int main(void)
         TEST(remains_below_the_start_are_no_damage),
         TEST(damage_counts_unless_another_segment_has_the_records),
         TEST(a_damaged_state_leaves_the_segments),
+        TEST(a_restore_ends_with_its_point),
+        TEST(a_replica_takes_later_segments_only_of_its_history),
+        TEST(a_gap_takes_an_old_state_that_has_more),
+        TEST(the_epoch_is_above_the_newest_point_and_all_segments),
+        TEST(the_newest_complete_point_is_chosen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
