@@ -30,7 +30,7 @@ static double ask(struct kpace *p, struct env *env, double rate, size_t n, doubl
     pthread_mutex_lock(&p->lock);
     struct mono now = env->ops->clock(env);
     double granted = p->granted + rate * ((double)now.ns - (double)p->at.ns) / 1e9;
-    granted = p->asked && granted < p->asked + rate ? granted : p->asked + rate;
+    granted = p->asked > 0 && granted < p->asked + rate ? granted : p->asked + rate;
     p->granted = granted;
     p->at = now;
     *asked = p->asked += (double)n;
