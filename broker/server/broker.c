@@ -14,6 +14,7 @@
 #include "broker/server/storeless.h"
 
 enum {
+    SAVE_MS = 8000,     // for a last restore point
     RESIGN_MS = 5000,   // for other brokers to take over the partitions
     UPDATES_MS = 50,    // of one round, so that heartbeats and requests do not wait for a burst
     LOG_TICK_MS = 10000 // between two summaries of suppressed log lines
@@ -81,7 +82,11 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     b->shares =
         (struct kshares){COMMON, .replicas = &b->replicas, .coordinators = &b->coordinators};
     kshares_init(&b->shares);
-    ksaver_init(&b->saver, &b->remote, &b->coordinators);
+    b->participant =
+        (struct kparticipant){.replicas = &b->replicas, .coordinators = &b->coordinators};
+    kparticipant_init(&b->participant);
+    b->rounds = (struct krounds){.participant = &b->participant};
+    krounds_init(&b->rounds);
     b->handlers = (struct khandlers){COMMON,
                                      .auth = &b->auth,
                                      .store = &b->store,
@@ -93,7 +98,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .shares = &b->shares,
                                      .restores = &b->restores,
                                      .keeper = &b->keeper,
-                                     .saver = &b->saver,
+                                     .rounds = &b->rounds,
                                      .timeline = &b->timeline,
                                      .top = &b->top,
                                      .quorum = parts->quorum};
@@ -159,6 +164,7 @@ void kbroker_free(struct kbroker **bp)
     kkeeper_fini(&b->keeper);
     kmirrors_fini(&b->mirrors);
     kforeigns_fini(&b->foreigns);
+    krounds_fini(&b->rounds);
     krestores_fini(&b->restores);
     kbackups_fini(&b->backups);
     kto_controller_fini(&b->replicas);
@@ -173,7 +179,7 @@ void kbroker_free(struct kbroker **bp)
     ktimeline_fini(&b->timeline);
     kpeers_fini(&b->peers);
     klag_fini(&b->lag);
-    ksaver_fini(&b->saver);
+    kparticipant_fini(&b->participant);
     kstore_fini(&b->store);
     kauth_fini(&b->auth);
     kmetadata_fini(&b->meta);
@@ -247,6 +253,8 @@ static void run_links(struct kbroker *b)
 static void stop(void *owner)
 {
     struct kbroker *b = owner;
+    b->is_saving = false;
+    kloop_cancel(&b->loop, &b->resign);
     if (!kloop_is_stopping(&b->loop)) {
         b->loop.phase = KPHASE_DISCONNECTING;
         knet_unlisten(&b->net, &b->listening);
@@ -260,8 +268,38 @@ static void stop(void *owner)
     }
 }
 
+// Runs `next` when the backup has all that this broker has, or after a time.
+static void save(struct kbroker *b, bool is_final, void (*next)(void *owner))
+{
+    kloop_cancel(&b->loop, &b->resign);
+    b->is_saving = krounds_flush(&b->rounds, is_final);
+    if (b->is_saving) {
+        ktimer_init(&b->resign, next, b);
+        kloop_after(&b->loop, &b->resign, SAVE_MS);
+    } else {
+        next(b);
+    }
+}
+
+// For the partitions that no other broker has taken.
+static void save_and_stop(void *owner)
+{
+    save(owner, true, stop);
+}
+
+static void hand_over(void *owner)
+{
+    struct kbroker *b = owner;
+    b->is_saving = false;
+    b->loop.phase = KPHASE_RESIGNING;
+    kto_controller_leave(&b->replicas);
+    ktimer_init(&b->resign, save_and_stop, b);
+    kloop_after(&b->loop, &b->resign, RESIGN_MS);
+}
+
 // In a cluster, other brokers first take over the partitions that are led here, so that clients do
-// not have to wait. A second signal stops at once.
+// not have to wait. A restore point is made before that, while all brokers still run even if all
+// are told to stop. A second signal stops at once.
 static void resign(struct kbroker *b)
 {
     if (b->wants_last_call && b->loop.phase == KPHASE_LEAVING) {
@@ -270,23 +308,26 @@ static void resign(struct kbroker *b)
     b->wants_last_call = false;
     bool others =
         b->meta.ready && (b->meta.brokers->brokers_n > 1 || krules_of(&b->meta)->always_resigns);
-    if (b->loop.phase != KPHASE_RUNNING || !others || !b->set->controlled_shutdown) {
+    if (b->loop.phase != KPHASE_RUNNING || b->is_saving) {
         stop(b);
-        return;
+    } else if (others && b->set->controlled_shutdown) {
+        save(b, false, hand_over);
+    } else {
+        save_and_stop(b);
     }
-    b->loop.phase = KPHASE_RESIGNING;
-    kto_controller_leave(&b->replicas);
-    ktimer_init(&b->resign, stop, b);
-    kloop_after(&b->loop, &b->resign, RESIGN_MS);
 }
 
 // Begins the next phase of a stop if the present one is complete.
 static void continue_stop(struct kbroker *b)
 {
-    if (b->loop.phase == KPHASE_RESIGNING && kto_controller_has_left(&b->replicas)) {
+    if (b->is_saving && krounds_are_flushed(&b->rounds)) {
+        kloop_after(&b->loop, &b->resign, 0);
+    }
+    if (b->loop.phase == KPHASE_RESIGNING && !b->is_saving &&
+        kto_controller_has_left(&b->replicas)) {
         // If the quorum ends with this node, the others go on with the leaders that they know.
         b->wants_last_call = b->set->is_controller;
-        stop(b);
+        save_and_stop(b);
     }
     if (b->loop.phase == KPHASE_DISCONNECTING && b->loop.files.connections == 0 &&
         kpeers_are_closed(&b->peers) && kconsole_is_closed(b->console) &&
@@ -494,7 +535,7 @@ void kbroker_turn(struct kbroker *b)
     kto_controller_run(&b->replicas);
     kscrubber_run(&b->scrubber);
     krestores_run(&b->restores);
-    kbackups_run(&b->backups);
+    kparticipant_run(&b->participant);
     kpeers_run(&b->peers);
     kheartbeats_run(b);
     ktimeline_run(&b->timeline);

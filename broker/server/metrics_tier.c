@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The part of /metrics that is about tiered storage. Only a broker with a store has it.
-#include "broker/backup/saver.h"
+#include "broker/backup/rounds.h"
 #include "broker/inbound/api/remote_status.h"
 #include "broker/replication/backup/view.h"
 #include "broker/replication/replica/tier_view.h"
@@ -96,7 +96,7 @@ static void put_backup(const struct kbroker *b, struct prom *p)
     }
     prom_gauge(p, "reeve_broker_backup_max_lag_seconds", "remote.log.backup.max.lag.ms",
                (double)b->set->remote_backup_ms / 1000);
-    int64_t ms = ksaver_lag_ms(b->handlers.saver);
+    int64_t ms = kparticipant_lag_ms(&b->participant);
     (void)prom_family(p, name, "gauge", "for how long the backup may have lacked a change");
     if (ms >= 0) {
         prom_value(p, name, NULL, (double)ms / 1000);

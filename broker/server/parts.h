@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/auth/auth.h"
-#include "broker/backup/saver.h"
+#include "broker/backup/rounds.h"
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/coordination/runtime/lag.h"
 #include "broker/coordination/share_fetch/shares.h"
@@ -54,7 +54,8 @@ struct kbroker {
     struct kcoordinators coordinators;
     struct klag lag;
     struct kshares shares;
-    struct ksaver saver;
+    struct kparticipant participant; // in the rounds of the backup
+    struct krounds rounds;
     struct ktop top;
     struct khandlers handlers;
     struct khealer healer;
@@ -70,5 +71,6 @@ struct kbroker {
     struct klistening listening;
     struct log_rate log_rate;
     struct ktimer log_timer, resign;
+    bool is_saving;       // it stops, and `resign` goes on after a last restore point
     bool wants_last_call; // of its KCLUSTER_LEAVE
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ApiVersions: the first request of almost every client.
+#include "broker/config/remote.h"
 #include "broker/inbound/api/features.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/net/net.h"
@@ -95,6 +96,9 @@ static bool is_listed(const struct krequest *r, int16_t key)
     // Only brokers have a use for these.
     if (key == KAPI_read_replica || key == KAPI_copy_events || key == KAPI_describe_load) {
         return slice_eq(r->head.client, r->handlers->auth->own.client_id);
+    }
+    if (key == KAPI_backup_round) {
+        return slice_eq_str(r->head.client, KREMOTE_LIST_CLIENT);
     }
     // So the shell does not send these to a broker that would log an error.
     if (key == KAPI_list_events || key == KAPI_describe_traffic) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/api/findings.h"
 
-#include "broker/backup/saver.h"
+#include "broker/backup/rounds.h"
 #include "broker/base/keeper.h"
 #include "broker/config/roles.h"
 #include "broker/inbound/api/remote_status.h"
@@ -80,7 +80,7 @@ static void find_in_parts(const struct khandlers *h, struct kfindings *to)
     kremovals_find(h->replicas, to);
     kremote_find(h->replicas->remote, to);
     kbackups_find(h->replicas, to);
-    ksaver_find(h->saver, to);
+    krounds_find(h->rounds, to);
     kremote_status_find(h, to);
     kfindings_of_links(h, to);
     kbroker_config_find(h->meta, to);

@@ -29,7 +29,7 @@ struct khandlers {
     struct kshares *shares;
     struct krestores *restores;
     struct kkeeper *keeper; // of links
-    const struct ksaver *saver;
+    struct krounds *rounds; // of the backup
     struct kfinder *finder; // findings.h
     struct ktimeline *timeline;
     struct ktop *top;

@@ -212,6 +212,9 @@ static void add(struct khandlers *h, struct krequest *r, struct produce *p,
     struct kreplica *at = kreplica_find(h->replicas, topic, q->index, -1, &to->error_code);
     if (has_id && !topic.n) {
         to->error_code = KERR_UNKNOWN_TOPIC_ID;
+    } else if (at && h->replicas->refuses_records) {
+        to->error_code = KERR_NOT_LEADER_OR_FOLLOWER;
+        at = NULL;
     } else if (at && ktopic_name_is_internal(topic)) {
         to->error_code = KERR_INVALID_TOPIC; // only the broker itself writes there
         at = NULL;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/inbound/api/remote_status.h"
 
-#include "broker/backup/saver.h"
+#include "broker/backup/rounds.h"
 #include "broker/config/remote.h"
 #include "broker/replication/backup/view.h"
 #include "broker/replication/remote/remote.h"
@@ -13,7 +13,7 @@ struct slice kremote_status_trouble(const struct khandlers *h, struct arena *mem
     struct kfindings found = {.self = h->meta->self.id};
     struct slice text = SLICE_LIT("");
     kremote_find(h->replicas->remote, &found);
-    ksaver_find(h->saver, &found);
+    krounds_find(h->rounds, &found);
     for (const struct kfindings_entry *f = found.v; f < found.v + found.n && !text.n; f++) {
         text = f->severity == KFINDING_NOTICE ? text : arena_copy(mem, slice_str(f->text));
     }
@@ -67,7 +67,7 @@ void kremote_status_put(struct krequest *r, struct describe_log_dirs_response *o
     *out->stores = (struct describe_log_dirs_response_store){
         .name = slice_str(kbucket_name(h->replicas->remote->bucket)),
         .prefix = slice_str(h->set->remote->prefix),
-        .backup_lag_ms = ksaver_lag_ms(h->saver),
+        .backup_lag_ms = kparticipant_lag_ms(h->rounds->participant),
         .trouble = kremote_status_trouble(h, &r->mem)};
     int32_t room = 0;
     for (int32_t dir = 0; dir < out->results_n; dir++) {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// A timer visits all replicas, so that appends cost the backups nothing but a comparison.
 #include "broker/replication/backup/backups.h"
 
-#include "broker/replication/backup/backup.h"
+#include <stdio.h>
+
 #include "broker/replication/backup/refill.h"
 #include "broker/replication/backup/view.h"
 
@@ -13,7 +12,7 @@ enum {
     MEMORY_SHARE = 8, // one part in so many of remote.log.transfer.memory.bytes
     SLOT_MIN_BYTES = 1 << 20,
     SLOT_MAX_BYTES = 32 << 20,
-    SLOTS_MIN = 2, // one for backups, and one for restores
+    SLOTS_MIN = 2, // one for refills, and one for restores
     SLOTS_MAX = 8  // so that threads remain for the owner of the prefix
 };
 
@@ -34,24 +33,6 @@ int64_t kbackups_slot_bytes(const struct kbackups *all)
                  SLOT_MAX_BYTES);
 }
 
-static bool needs_backup(const struct kreplica *p)
-{
-    return p->state == KREPLICA_OPEN && p->core.role == KPART_LEADER && kreplica_has_backup(p);
-}
-
-static void drop_all(struct kbackups *all)
-{
-    for (struct kbackup *b = LIST_FIRST(&all->all), *next; b; b = next) {
-        next = LIST_NEXT(b, link);
-        kbackup_drop(b);
-    }
-}
-
-static bool is_off(const struct kbackups *all)
-{
-    return all->set->remote_backup_ms < 0 || kloop_is_stopping(all->loop);
-}
-
 static void visit(void *owner)
 {
     struct kbackups *all = owner;
@@ -61,15 +42,11 @@ static void visit(void *owner)
     struct kreplica *p;
     TAILQ_FOREACH (p, &all->replicas->all, link) {
         kbackup_refill_tick(all, p);
-        if (!is_off(all) && needs_backup(p) && !kbackup_of(p)) {
-            kbackup_new(all, p);
+        if (!p->backup.behind_since.ns || !kreplica_has_backup(p)) {
+            p->backup = (struct kreplica_backup){.behind_since = all->env->now};
         }
     }
-    for (struct kbackup *b = LIST_FIRST(&all->all), *next; b; b = next) {
-        next = LIST_NEXT(b, link);
-        kbackup_tick(b);
-    }
-    int64_t ms = is_off(all) ? VISIT_MAX_MS : all->set->remote_backup_ms / 8;
+    int64_t ms = all->set->remote_backup_ms < 0 ? VISIT_MAX_MS : all->set->remote_backup_ms / 8;
     kloop_after(all->loop, &all->timer, clamp(ms, VISIT_MIN_MS, VISIT_MAX_MS));
 }
 
@@ -80,9 +57,6 @@ void kbackups_visit_soon(struct kbackups *all)
 
 void kbackups_init(struct kbackups *all)
 {
-    LIST_INIT(&all->all);
-    TAILQ_INIT(&all->waiting);
-    all->rng.state = all->env->salt ^ (uint64_t)all->env->wall.ms;
     ktimer_init(&all->timer, visit, all);
     if (all->remote->bucket) {
         kbackups_visit_soon(all);
@@ -91,45 +65,45 @@ void kbackups_init(struct kbackups *all)
 
 void kbackups_fini(struct kbackups *all)
 {
-    drop_all(all);
     must(!all->slots_used);
-}
-
-void kbackups_run(struct kbackups *all)
-{
-    if (is_off(all)) {
-        drop_all(all);
-    }
-    while (!TAILQ_EMPTY(&all->waiting) && all->slots_used < kbackups_slots(all)) {
-        kbackup_work(TAILQ_FIRST(&all->waiting));
-    }
 }
 
 struct kbackup_view kbackup_view_of(const struct kreplica *p)
 {
-    const struct kbackup *b = kbackup_of(p);
-    if (!b) {
+    const struct kremote *r = p->rm->remote;
+    const struct kreplica_backup *b = &p->backup;
+    if (!r->bucket || r->set->remote_backup_ms < 0 || p->state != KREPLICA_OPEN ||
+        p->core.role != KPART_LEADER || !kreplica_has_backup(p)) {
         return (struct kbackup_view){0};
     }
-    int64_t lag_ms = mono_diff_ms(b->all->env->now, b->behind_since);
+    bool lags = (b->is_behind || p->core.high_watermark > b->end) && b->behind_since.ns;
     return (struct kbackup_view){.is_kept = true,
-                                 .lag_ms = b->is_behind ? lag_ms : 0,
-                                 .bytes = b->saved.bytes,
-                                 .trouble = b->trouble};
+                                 .lag_ms = lags ? mono_diff_ms(r->env->now, b->behind_since) : 0,
+                                 .bytes = b->bytes,
+                                 .trouble = lags && *r->backup_trouble ? r->backup_trouble : NULL};
 }
 
 // A failure that the next attempt mends within the permitted lag concerns nobody.
 void kbackups_find(const struct kreplicas *rm, struct kfindings *to)
 {
-    const struct kreplica *p;
+    const struct kreplica *p, *first = NULL;
+    int32_t n = 0;
     TAILQ_FOREACH (p, &rm->all, link) {
         struct kbackup_view v = kbackup_view_of(p);
         kbackup_refill_find(p, to);
-        if (v.trouble && v.lag_ms > rm->set->remote_backup_ms) {
-            kfindings_add(to, "backup_behind", KFINDING_DEGRADED,
-                          "the backup of %.*s-%d is behind by more than "
-                          "remote.log.backup.max.lag.ms; broker %d retries. %s",
-                          SLICE_ARG(p->topic->image->name), p->index, rm->self, v.trouble);
+        if (v.trouble && v.lag_ms > rm->set->remote_backup_ms && !n++) {
+            first = p;
         }
+    }
+    if (first) {
+        char others[40] = "";
+        if (n > 1) {
+            snprintf(others, sizeof(others), " and of %d more", n - 1);
+        }
+        kfindings_add(to, "backup_behind", KFINDING_DEGRADED,
+                      "the backup of %.*s-%d%s is behind by more than "
+                      "remote.log.backup.max.lag.ms; broker %d retries. %s",
+                      SLICE_ARG(first->topic->image->name), first->index, others, rm->self,
+                      kbackup_view_of(first).trouble);
     }
 }

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kbackups: the backups of the tiered and compacted partitions that this broker leads. Each
-// has what a restore needs beside the tiered segments. docs/decisions/0048 has the design.
+// struct kbackups: what the restores and the refills of this broker share. A timer visits all
+// replicas for them. broker/backup makes the backup itself.
 #pragma once
 
-#include "base/rng.h"
 #include "broker/replication/remote/remote.h"
 #include "broker/replication/replica/manager.h"
 
@@ -17,17 +16,13 @@ struct kbackups {
     struct kremote *remote;
     LIST_HEAD(, kshelf_book) books; // see shelf.h
 
-    LIST_HEAD(, kbackup) all;
-    TAILQ_HEAD(, kbackup) waiting; // for a slot
     int64_t slots_used, refills;
-    struct rng rng;
     struct ktimer timer;
 };
 
 void kbackups_init(struct kbackups *all); // the caller has set all members up to `remote`
 void kbackups_fini(struct kbackups *all); // when the store and the transfers are idle
-void kbackups_run(struct kbackups *all);  // in each round
-// A backup or a restore needs a slot for each partition that it works on, and may use about so much
+// A refill or a restore needs a slot for each partition that it works on, and may use about so much
 // memory in it.
 int64_t kbackups_slots(const struct kbackups *all);
 int64_t kbackups_slot_bytes(const struct kbackups *all);

@@ -77,6 +77,30 @@ int64_t kpoint_chain_bytes(const struct backup_chain *c)
     return bytes;
 }
 
+static void count_chain(const struct backup_chain *c, const struct backup_pack *packs, size_t n,
+                        int64_t *used)
+{
+    for (int32_t i = 0; c && i < c->extents_n; i++) {
+        const struct backup_extent *e = &c->extents[i];
+        if (e->size) {
+            const struct backup_pack *x = kpoint_pack(packs, n, e->round, e->nonce);
+            must(x);
+            used[x - packs] += e->size;
+        }
+    }
+}
+
+void kpoint_count_bytes(const struct backup_point *p, const struct backup_pack *packs, size_t n,
+                        int64_t *used)
+{
+    for (int32_t i = 0; i < p->topics_n; i++) {
+        for (int32_t k = 0; k < p->topics[i].partitions_n; k++) {
+            count_chain(&p->topics[i].partitions[k].saved, packs, n, used);
+            count_chain(p->topics[i].partitions[k].next, packs, n, used);
+        }
+    }
+}
+
 // ---- bytes
 
 static bool is_number(int64_t n)
@@ -132,18 +156,23 @@ static bool is_sound(const struct backup_point *p)
     return is;
 }
 
-void kpoint_encode(const struct backup_point *p, struct buf *to)
+enum err kpoint_encode(const struct backup_point *p, struct buf *to)
 {
     must(is_sound(p));
     struct buf plain = {0};
     size_t at = to->n;
     kmsg_encode(&plain, form, p);
+    if (plain.n > KPOINT_BYTES_MAX) {
+        buf_fini(&plain);
+        return ERR_LIMIT;
+    }
     buf_put_slice(to, SLICE_LIT(MAGIC));
     buf_put_i32(to, VERSION);
-    buf_put_i32(to, plain.n < INT32_MAX ? (int32_t)plain.n : INT32_MAX);
+    buf_put_i32(to, (int32_t)plain.n);
     plog_pack(KBATCH_ZSTD, buf_slice(&plain), to);
     buf_put_i32(to, (int32_t)crc32c(0, slice_skip(buf_slice(to), at)));
     buf_fini(&plain);
+    return ERR_OK;
 }
 
 enum err kpoint_decode(struct slice bytes, struct arena *mem, struct backup_point **p)

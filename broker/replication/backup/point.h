@@ -34,7 +34,8 @@ struct kpoint_name {
     struct kmsg_uuid generation;
 };
 
-void kpoint_encode(const struct backup_point *p, struct buf *to);
+// ERR_LIMIT: it is too large, and nothing is appended.
+must_check enum err kpoint_encode(const struct backup_point *p, struct buf *to);
 // The point lies in the arena. ERR_UNSUPPORTED: a later version. ERR_CORRUPT: anything else,
 // also extents that do not fit each other or the packs.
 must_check enum err kpoint_decode(struct slice bytes, struct arena *mem, struct backup_point **p);
@@ -48,6 +49,9 @@ struct backup_pack *kpoint_pack(const struct backup_pack *v, size_t n, int64_t r
 int kpoint_compare_packs(const void *a, const void *b);
 int64_t kpoint_chain_start(const struct backup_chain *c);
 int64_t kpoint_chain_bytes(const struct backup_chain *c);
+// Adds to used[i] how many bytes of packs[i] the point's extents have. The list is sorted.
+void kpoint_count_bytes(const struct backup_point *p, const struct backup_pack *packs, size_t n,
+                        int64_t *used);
 
 struct kpoint_name kpoint_name_of(const struct backup_point *p);
 const char *kpoint_name_fmt(struct arena *mem, const char *prefix, const struct kpoint_name *name);

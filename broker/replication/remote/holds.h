@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kholds: the tiered segments that kept restore points may need, so that they are not
-// deleted. The leader of each backup round tells every broker (broker/backup/member.h). Until then
-// a broker holds everything.
+// deleted. The leader of each backup round tells every broker (broker/backup/participant.h). Until
+// then a broker holds everything.
 #pragma once
 
 #include "broker/wire/kmsg.h"

@@ -36,6 +36,7 @@ struct kremote {
     struct kowner owner;
     struct kreaper reaper;
     struct kholds holds;
+    char backup_trouble[KBUCKET_WHY_MAX]; // why the last round has failed here; "": it has not
     struct kleftovers leftovers;
     struct kcache cache;
     struct kplaces places;

@@ -5,7 +5,7 @@
 
 #include "broker/config/remote.h"
 
-enum { OTHER_THREADS = 10 };
+enum { OTHER_THREADS = 16 };
 
 void ktransfers_init(struct ktransfers *all, struct kloop *loop, const struct ksettings *set,
                      struct kbucket *bucket)

@@ -58,8 +58,9 @@ struct kreplicas {
     struct kpurgatory waits; // requests that wait for replicas to stop or to delete records
     bool has_suspicions, has_reads; // for replication/scrub: see struct ksuspicion
     bool waits_are_due;
-    bool doubts_are_due; // they may end, because a log was opened or the metadata have changed
-    uint64_t leads;      // how often a replica has begun to lead
+    bool refuses_records; // of producers, because the broker stops and has begun its last backup
+    bool doubts_are_due;  // they may end, because a log was opened or the metadata have changed
+    uint64_t leads;       // how often a replica has begun to lead
     LIST_HEAD(, kreplica_pause) pauses;
     int64_t traffic[KTRAFFIC_N]; // also of topics that are deleted
 };

@@ -95,7 +95,7 @@ struct kreplica_watch {
     LIST_ENTRY(kreplica_watch) link;
 };
 
-// What the newest restore point has of a leader's log: see broker/backup/member.h.
+// What the newest restore point has of a leader's log: see broker/backup/participant.h.
 struct kreplica_backup {
     bool is_behind;           // the point lacks records from before its cut
     int64_t end, bytes;       // of its records

@@ -197,13 +197,6 @@ static bool was_decided(const struct kremoval *r, const struct kremoval_facts *f
     return r->epoch <= r->leader_epoch;
 }
 
-// Each later state of the backup derives from the one that this leader has read.
-static bool is_own_state(const struct kremoval *r, const struct kremoval_facts *f)
-{
-    (void)f;
-    return r->epoch == r->leader_epoch;
-}
-
 // The offset is the round of the object, and the bound that of the oldest kept point. Later points
 // use an older object only if that one does.
 static bool is_in_no_point(const struct kremoval *r, const struct kremoval_facts *f)

@@ -462,10 +462,7 @@ bool kremoval_admit_objects(const struct logger *lg, struct slice topic, int32_t
 {
     char line[LINE_BYTES];
     enum kremoval_verdict verdict = kremoval_judge(r, f);
-    // A backup replaces its last piece in each round, and the records stay in the new one.
-    enum log_level level = verdict != KREMOVAL_DELETE           ? LOG_WARN
-                           : r->reason == KREMOVAL_PIECE_UNUSED ? LOG_DEBUG
-                                                                : LOG_INFO;
+    enum log_level level = verdict == KREMOVAL_DELETE ? LOG_INFO : LOG_WARN;
     if (!removes_nothing(r, f)) {
         log_some(lg, level, verdict == KREMOVAL_DELETE ? LINES_MAX : LOG_MANY, verdict,
                  "the bucket's %.*s-%d %s", SLICE_ARG(topic), partition,

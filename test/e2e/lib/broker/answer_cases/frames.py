@@ -14,7 +14,8 @@ OF_QUORUM = ("describe_quorum", "add_raft_voter", "remove_raft_voter", "unregist
              "restore_topic", "restore_cluster", "verify_tier", "envelope",
              "read_replica", "verify_replica",
              "alter_link", "describe_links", "transfer_quorum",
-             "list_losses", "acknowledge_losses", "list_events", "copy_events", "describe_traffic",
+             "list_losses", "acknowledge_losses", "list_events", "copy_events", "backup_round",
+             "describe_traffic",
              "fetch_snapshot", "broker_registration", "broker_heartbeat")
 LAST_KEY_OF_3 = 67
 

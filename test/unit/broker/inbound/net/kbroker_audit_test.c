@@ -93,6 +93,7 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                            "allocate_producer_ids",
                                            "peer_heartbeat",
                                            "copy_events",
+                                           "backup_round",
                                            "envelope",
                                            "initialize_share_group_state",
                                            "write_share_group_state",

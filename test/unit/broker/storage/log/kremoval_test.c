@@ -196,8 +196,6 @@ static const struct {
     CASE(SEGMENT_UNFINISHED, PLAIN, REFUSE, .bound = 29),
     CASE(SEGMENT_RESUMED, PLAIN, DELETE, .epoch = 5),
     CASE(SEGMENT_RESUMED, PLAIN, REFUSE, .epoch = 6),
-    CASE(PIECE_UNUSED, PLAIN, DELETE, .epoch = 5),
-    CASE(PIECE_UNUSED, PLAIN, REFUSE, .epoch = 4),
     CASE(POINT_EXPIRED, CLOSED, DELETE, .offset = 7, .bound = 7),
     CASE(POINT_EXPIRED, CLOSED, REFUSE, .offset = 8, .bound = 7),
     CASE(POINT_EXPIRED, PLAIN, REFUSE, .offset = 6, .bound = 7),

@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "broker/backup/rounds.h"
+
+#include <stdio.h>
+
+#include "base/log_rate.h"
+#include "base/mem.h"
+#include "broker/backup/round.h"
+#include "broker/metadata/brokers.h"
+
+enum {
+    INTERVAL_MS_MIN = 50,
+    LOOK_MS = 1000,     // at the settings and the owner
+    GRACE_MS_MIN = 500, // that a broker leaves to the one before it
+    RANKS_MAX = 4,
+    RETRY_MS = 100,       // after the first failure; it doubles
+    EXPIRY_ROUNDS = 10,   // between two listings, for each page that they have
+    PAGE_OBJECTS = 1000,  // of a listing
+    EXPIRIES_MIN = 4,     // in one retention period
+    OFF_WAIT_MS = 600000, // after a start without backups, for other brokers that have them
+    HOUR_MS = 3600000
+};
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t most(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+// Half of the permitted lag passes between two rounds, and the rest is for the round itself.
+int64_t krounds_interval_ms(const struct krounds *all)
+{
+    return most(least(all->remote->set->remote_backup_ms / 2, KROUND_LIMIT_MS_MAX),
+                INTERVAL_MS_MIN);
+}
+
+static void look_soon(struct krounds *all)
+{
+    kloop_after(all->remote->loop, &all->timer, 0);
+}
+
+// ---- expiry
+
+static void on_expired(struct kexpiry *x)
+{
+    struct krounds *all = x->owner;
+    all->has_expired = true;
+    look_soon(all);
+}
+
+static void free_expiry(struct krounds *all)
+{
+    kexpiry_fini(all->expiry);
+    arena_fini(&all->expiry->mem);
+    mem_free(all->expiry);
+    all->expiry = NULL;
+    all->has_expired = false;
+}
+
+static void take_expiry(struct krounds *all)
+{
+    struct kexpiry *x = all->expiry;
+    struct kremote *r = all->remote;
+    int64_t pages = 1 + (int64_t)x->objects_n / PAGE_OBJECTS;
+    int64_t ms = x->newest.n ? EXPIRY_ROUNDS * pages * krounds_interval_ms(all) : HOUR_MS;
+    ms = least(least(ms, HOUR_MS), r->set->remote_backup_retention_ms / EXPIRIES_MIN);
+    all->next_expiry = mono_add_ms(r->env->now, most(ms, LOOK_MS));
+    snprintf(all->expiry_failure, sizeof(all->expiry_failure), "%s",
+             x->has_failed ? x->transfer.call.why : "");
+    if (x->survey.lost_n || x->missing_round >= 0) {
+        kevent_report(r->loop, (struct kevent){.kind = KEVENT_backup_damaged},
+                      "%d objects of the newest restore point are missing in the bucket, and are "
+                      "written again; check that no lifecycle rule deletes them",
+                      x->survey.lost_n + (x->missing_round >= 0));
+        all->newest.is_stored &= x->missing_round != all->newest.round;
+        all->is_urgent = true;
+    }
+    all->is_urgent |= x->survey.is_known && !all->survey.is_known; // the brokers need the holds
+    all->seeks_old_format = x->has_failed || x->has_old_format;
+    if (x->survey.is_known || x->survey.lost_n) {
+        struct arena old = all->survey_mem;
+        all->survey = x->survey;
+        all->survey_mem = x->mem;
+        x->mem = old;
+    }
+    free_expiry(all);
+}
+
+static void begin_expiry(struct krounds *all)
+{
+    if (all->expiry || all->remote->env->now.ns < all->next_expiry.ns) {
+        return;
+    }
+    struct kexpiry *x = all->expiry = mem_alloc(sizeof(*x));
+    *x = (struct kexpiry){.remote = all->remote,
+                          .seeks_old_format = all->seeks_old_format,
+                          .done = on_expired,
+                          .owner = all};
+    x->newest = arena_copy(&x->mem, buf_slice(&all->newest.bytes));
+    kexpiry_begin(x);
+}
+
+// The points of a cluster whose backup was turned off expire, too. Its brokers refuse rounds, so a
+// broker that is the only one with that setting must notice them all the same.
+static void expire_without_rounds(struct krounds *all)
+{
+    struct kremote *r = all->remote;
+    int64_t quiet_ms = most(least(r->set->remote_backup_retention_ms, OFF_WAIT_MS), LOOK_MS);
+    if (r->set->remote_backup_ms < 0 && r->owner.state == KOWNER_OURS &&
+        !r->owner.claim.is_restoring && kowner_speaks(r) &&
+        mono_diff_ms(r->env->now, all->participant->asked) >= quiet_ms) {
+        begin_expiry(all);
+    }
+}
+
+// ---- rounds
+
+static void take_draft(struct krounds *all, const struct kdraft *d)
+{
+    const struct backup_point *p = &d->point;
+    struct buf text = {0};
+    for (int32_t i = 0; i < p->gaps_n && p->gap_count; i++) {
+        buf_fmt(&text, "%s%.*s", i ? "; " : "", SLICE_ARG(p->gaps[i]));
+    }
+    snprintf(all->gaps, sizeof(all->gaps), "%.*s", (int)text.n, text.n ? (char *)text.p : "");
+    buf_fini(&text);
+    *all->gone = 0;
+    if (d->gone_n) {
+        snprintf(all->gone, sizeof(all->gone), "%d topic%s that the cluster lacks, such as %.*s",
+                 d->gone_n, d->gone_n == 1 ? "" : "s", SLICE_ARG(d->gone));
+    }
+    if (d->cut) {
+        kevent_report(all->remote->loop, (struct kevent){.kind = KEVENT_backup_diverged},
+                      "%s; `reeve kafka tier restore --at` can bring them back until that point "
+                      "expires",
+                      d->cut);
+    }
+}
+
+static void on_round(struct kround *round)
+{
+    struct krounds *all = round->rounds;
+    struct kremote *r = all->remote;
+    bool has_trouble = round->outcome == KROUND_FAILED || round->has_trouble;
+    int64_t ms = least((int64_t)RETRY_MS << least(all->failures + all->retries, 16),
+                       krounds_interval_ms(all));
+    all->failures = has_trouble ? all->failures + 1 : 0;
+    all->retries = round->outcome == KROUND_SAVED ? 0 : all->retries;
+    all->retries += round->outcome == KROUND_HAS_GAPS;
+    all->is_urgent = round->outcome != KROUND_SAVED || has_trouble || round->has_more;
+    ms = all->participant->wants_round ? RETRY_MS : ms;
+    ms = ms / 2 + (int64_t)rng_below(&all->participant->rng, (uint64_t)ms / 2 + 1);
+    all->not_before = mono_add_ms(r->env->now, all->is_urgent ? ms : 0);
+    if (round->outcome == KROUND_SAVED) {
+        take_draft(all, &round->draft);
+    }
+    if (round->outcome == KROUND_HAS_RIVAL) {
+        all->is_urgent = all->participant->leader == r->meta->self.id;
+    } else if (all->newest.is_loaded && all->newest.bytes.n && r->loop->phase == KPHASE_RUNNING &&
+               !all->participant->wants_round) {
+        begin_expiry(all);
+    }
+    kround_free(&all->round);
+    look_soon(all);
+}
+
+static int64_t rank_of(const struct kmetadata *meta)
+{
+    int64_t rank = 1;
+    for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
+        int32_t id = meta->brokers->brokers[i].id;
+        rank += id < meta->self.id && kbrokers_is_up(meta, id);
+    }
+    return rank;
+}
+
+static struct mono find_due(const struct krounds *all)
+{
+    const struct kparticipant *m = all->participant;
+    const struct kmetadata *meta = all->remote->meta;
+    int64_t interval_ms = krounds_interval_ms(all), rank = rank_of(meta);
+    if (m->wants_round || (all->is_urgent && m->leader == meta->self.id)) {
+        return all->not_before;
+    }
+    struct mono due = m->leader < 0 ? m->saved : mono_add_ms(m->joined, interval_ms);
+    if (m->leader != meta->self.id) {
+        int64_t grace_ms = m->leader < 0 ? GRACE_MS_MIN : most(interval_ms / 8, GRACE_MS_MIN);
+        due = mono_add_ms(due.ns > m->ended.ns ? due : m->ended,
+                          (least(rank, RANKS_MAX) - (m->leader < 0)) * grace_ms + rank * RETRY_MS);
+    }
+    return due.ns > all->not_before.ns ? due : all->not_before;
+}
+
+static void on_timer(void *rounds)
+{
+    struct krounds *all = rounds;
+    struct kremote *r = all->remote;
+    if (kloop_is_stopping(r->loop) || all->round) {
+        return;
+    }
+    if (all->has_expired) {
+        take_expiry(all);
+    }
+    bool backs_up = kparticipant_backs_up(all->participant) && r->meta->ready && r->client;
+    if (!backs_up ||
+        all->participant->leader != r->meta->self.id) { // another broker may write points
+        all->newest.is_loaded = false;
+        all->survey = (struct kdraft_survey){0};
+        all->next_expiry = backs_up ? r->env->now : all->next_expiry;
+        *all->gaps = *all->gone = 0;
+    }
+    int64_t ms = least(krounds_interval_ms(all), LOOK_MS);
+    if (!backs_up) {
+        all->participant->wants_round = false;
+        ms = r->set->remote_backup_ms < 0 ? LOOK_MS : ms;
+        expire_without_rounds(all);
+    } else if (kparticipant_is_busy(all->participant)) {
+        ms = all->participant->wants_round ? RETRY_MS / 4 : ms;
+    } else if (find_due(all).ns <= r->env->now.ns) {
+        all->round = kround_begin(all, on_round);
+        return;
+    } else {
+        ms = least(mono_diff_ms(find_due(all), r->env->now) + 1, LOOK_MS);
+    }
+    kloop_after(r->loop, &all->timer, ms);
+}
+
+// ---- life
+
+void krounds_init(struct krounds *all)
+{
+    all->remote = all->participant->replicas->remote;
+    all->newest.round = -1;
+    all->seeks_old_format = true;
+    ktimer_init(&all->timer, on_timer, all);
+    if (all->remote->bucket) {
+        look_soon(all);
+    }
+}
+
+void krounds_fini(struct krounds *all)
+{
+    if (all->round) {
+        kround_free(&all->round);
+    }
+    if (all->expiry) {
+        free_expiry(all);
+    }
+    arena_fini(&all->survey_mem);
+    buf_fini(&all->newest.bytes);
+    buf_fini(&all->cluster);
+}
+
+bool krounds_flush(struct krounds *all, bool is_final)
+{
+    const struct kreplica *p;
+    bool leads = false;
+    TAILQ_FOREACH (p, &all->participant->replicas->all, link) {
+        leads |= p->core.role == KPART_LEADER && (p->listener || kreplica_has_backup(p));
+    }
+    bool is_alone = all->remote->meta->ready && all->remote->meta->brokers->brokers_n == 1;
+    if (!kparticipant_backs_up(all->participant) || (!leads && !is_alone)) {
+        return false;
+    }
+    kparticipant_want_round(all->participant, is_final);
+    all->not_before = all->remote->env->now;
+    look_soon(all);
+    return true;
+}
+
+bool krounds_are_flushed(const struct krounds *all)
+{
+    return !all->participant->wants_round && !all->round;
+}
+
+void krounds_find(const struct krounds *all, struct kfindings *to)
+{
+    kparticipant_find(all->participant, to);
+    if (*all->gaps) {
+        kfindings_add(to, "restore_point_has_gaps", KFINDING_NOTICE,
+                      "the newest restore point has gaps: %s", all->gaps);
+    }
+    if (*all->gone) {
+        kfindings_add(to, "backup_has_lost_topics", KFINDING_NOTICE,
+                      "the backup keeps %s; restore such a topic with `reeve kafka tier restore "
+                      "TOPIC`, and delete it if it is not needed",
+                      all->gone);
+    }
+    if (*all->expiry_failure && all->participant->leader == to->self) {
+        kfindings_add(to, "backup_expiry_fails", KFINDING_DEGRADED,
+                      "expired restore points stay in the bucket; broker %d retries. %s", to->self,
+                      all->expiry_failure);
+    }
+}
