@@ -222,6 +222,11 @@ static void env_aside(struct env *e, struct env_job *job)
     host_aside(of(e), job);
 }
 
+static bool env_delay(struct env *e, int32_t ms)
+{
+    return host_sleep(of(e), ms * SIM_MS);
+}
+
 static enum err env_fetch(struct env *e, struct env_fetch *f, struct buf *why)
 {
     must(of(e)->store);
@@ -407,6 +412,7 @@ const struct env_ops host_env_ops = {
     .job = env_job,
     .spawn = host_spawn,
     .aside = env_aside,
+    .delay = env_delay,
     .fetch = env_fetch,
     .post = env_post,
     .write_direct = host_write_direct,

@@ -67,6 +67,8 @@ static void add(struct total *t, const struct figures *f)
     t->fig.batches += f->batches;
     t->fig.eligible_leaders += f->eligible_leaders;
     t->fig.copies += f->copies;
+    t->fig.points += f->points;
+    t->fig.cuts += f->cuts;
     t->fig.mirrored += f->mirrored;
     t->fig.cut_records += f->cut_records;
     t->fig.promotions += f->promotions;
@@ -113,7 +115,8 @@ static void print_total(const struct options *o, const struct total *t)
                " leaders, %" PRIu64 " from the ELR, %" PRIu64 " allowed losses",
                f->batches, f->commits, f->boots, f->leaders, f->eligible_leaders, f->losses);
         if (o->tiered) {
-            printf(", %" PRIu64 " copied segments", f->copies);
+            printf(", %" PRIu64 " copied segments, %" PRIu64 " restore points (%" PRIu64 " cuts)",
+                   f->copies, f->points, f->cuts);
         }
         if (o->linked) {
             printf(", %" PRIu64 " mirrored batches, %" PRIu64 " promoted mirrors, %" PRIu64

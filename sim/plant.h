@@ -87,7 +87,8 @@
     /* with tiered storage: */                                                                   \
     PLANT(SHORT_OBJECT, 0, "short-object", "a segment is recorded whose copy lacks a byte")      \
     PLANT(EARLY_OFFLOAD, 0, "early-offload", "a segment leaves a disk when its copy begins")     \
-    PLANT(LOST_PIECE, 0, "lost-piece", "a piece is deleted that a backup still names")           \
+    PLANT(LOST_PACK, 0, "lost-pack", "a pack is deleted that a restore point needs")             \
+    PLANT(TORN_POINT, 0, "torn-point", "one partition of a restore point is older")              \
     PLANT(DEPOSED_DELETES, 0, "deposed-deletes", "a deposed leader deletes its unfinished copy") \
     PLANT(KEPT_OBJECT, 0, "kept-object", "the objects of deleted records stay in the store")     \
     PLANT(EARLY_RETENTION, 0, "early-retention", "records are deleted before they expire")       \

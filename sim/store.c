@@ -166,9 +166,10 @@ static const char *send_request(struct exchange *x)
         x->trouble == TROUBLE_HANGING ? wait_for(x, s->until_ns - s->w->now_ns) : NULL;
     for (uint64_t at = 0; !failure && u->read && at < u->size;) {
         size_t n = world_chance(s->w, 1, 2) ? u->size - at : 1 + world_below(s->w, u->size - at);
-        failure = u->read(u->ctx, at, buf_reserve(&x->body, n), n) ? "the body cannot be read"
-                  : at + n < u->size                               ? wait_for(x, SIM_MS)
-                                                                   : NULL;
+        int64_t before_ns = s->w->now_ns;
+        enum err e = u->read(u->ctx, at, buf_reserve(&x->body, n), n);
+        x->deadline_ns += x->f->timeout_ms ? s->w->now_ns - before_ns : 0; // it may have paused
+        failure = e ? "the body cannot be read" : at + n < u->size ? wait_for(x, SIM_MS) : NULL;
         at += n;
     }
     if (x->trouble == TROUBLE_FLIPPING) {

@@ -109,7 +109,8 @@ struct figures {
     uint64_t steps, turns, requests, replies, notifications, sessions, boots, commits, leaders,
         grants, calls;
     uint64_t batches, losses, eligible_leaders, copies; // of clusters
-    uint64_t mirrored, promotions, cut_records;         // of links
+    uint64_t points, cuts; // restore points, and those that were judged as one cut
+    uint64_t mirrored, promotions, cut_records; // of links
     uint64_t faults[FAULTS], reached[REACHED_COUNT], excuses[EXCUSES];
     int64_t sim_ns;
 };

@@ -1,186 +1,457 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The backups of the partitions, and the checks of tiers.h for them.
+// The restore points in the store, and the checks of tiers.h for them.
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/crc32c.h"
-#include "broker/replication/backup/state.h"
-#include "broker/storage/tier/manifest.h"
+#include "broker/metadata/saved.h"
+#include "broker/replication/backup/point.h"
+#include "broker/server/parts.h"
 #include "sim/broker/user.h"
 #include "sim/store.h"
 
-struct backup {
-    const struct partition *of; // NULL: the object belongs to no backup
-    char folder[128];
-    struct kbackup_state state;
+struct point {
+    struct point *older;
+    struct arena mem;
+    const char *object, *name; // the second is for messages
+    struct backup_point *is;
+    const struct saved_cluster *cluster;
+    bool has_cut; // the ledger has judged it
 };
 
-static void name_folder(const struct partition *p, struct backup *b)
+static void free_point(struct point **link)
 {
-    struct arena mem = {0};
-    *b = (struct backup){.of = p};
-    snprintf(b->folder, sizeof(b->folder), "%s",
-             ktier_backup_folder_name(&mem, TIERS_PREFIX, p->topic->id, p->index));
-    arena_fini(&mem);
+    struct point *p = *link;
+    *link = p->older;
+    arena_fini(&p->mem);
+    mem_free(p);
 }
 
-static const struct s3_object *object_of(const struct cluster *c, const struct backup *b,
-                                         const char *name)
+void backups_fini(struct tiers *t)
 {
-    char path[sizeof(b->folder) + KBACKUP_NAME_MAX];
-    snprintf(path, sizeof(path), "%s%s", b->folder, name);
-    return s3_get(&c->tiers.store->s3, path);
+    while (t->points) {
+        free_point(&t->points);
+    }
 }
 
-static void load_state(const struct cluster *c, struct backup *b)
+static const struct saved_topic *saved_topic_of(const struct point *p, const struct kmsg_uuid *id)
 {
-    const struct s3_object *o = object_of(c, b, KBACKUP_STATE);
-    must(!o || kbackup_state_decode(buf_slice(&o->bytes), &b->state) == ERR_OK);
+    for (int32_t i = 0; i < p->cluster->topics_n; i++) {
+        if (memcmp(&p->cluster->topics[i].id, id, sizeof(*id)) == 0) {
+            return &p->cluster->topics[i];
+        }
+    }
+    return NULL;
 }
 
-// The caller frees the state.
-static struct backup backup_with(const struct cluster *c, const struct s3_object *o)
+// ---- which points are kept
+
+static bool has_expired(const struct cluster *c, const struct point *p, int64_t now_ms)
 {
-    struct backup b;
-    bool may_be =
-        slice_has_prefix(slice_str(o->name), SLICE_LIT(TIERS_PREFIX ".reeve/partitions/"));
-    for (const struct topic *t = c->truth.topics; t && may_be; t = t->older) {
+    for (const struct point *later = c->tiers.points; later != p; later = later->older) {
+        if (later->is->time_ms + c->tiers.backup_retention_ms <= now_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_kept(struct cluster *c, const struct point *p)
+{
+    return !has_expired(c, p, gaps_latest_wall_ms(c));
+}
+
+static bool chain_uses(const struct backup_chain *chain, const struct backup_pack *pack)
+{
+    for (int32_t i = 0; chain && i < chain->extents_n; i++) {
+        const struct backup_extent *x = &chain->extents[i];
+        if (x->size && x->round == pack->round && x->nonce == pack->nonce) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool uses(const struct point *p, const struct backup_pack *pack)
+{
+    for (const struct backup_topic *t = p->is->topics; t < p->is->topics + p->is->topics_n; t++) {
         for (int32_t i = 0; i < t->partitions_n; i++) {
-            name_folder(&t->partitions[i], &b);
-            if (slice_has_prefix(slice_str(o->name), slice_str(b.folder))) {
-                load_state(c, &b);
-                return b;
+            if (chain_uses(&t->partitions[i].saved, pack) ||
+                chain_uses(t->partitions[i].next, pack)) {
+                return true;
             }
         }
     }
-    return (struct backup){0};
+    return false;
 }
 
-static bool is_state(const struct backup *b, const struct s3_object *o)
+static bool is_pack(const struct s3_object *o, struct backup_pack *pack)
 {
-    return strcmp(o->name + strlen(b->folder), KBACKUP_STATE) == 0;
+    return kpoint_pack_parse(slice_str(o->name + strlen(TIERS_PREFIX)), pack);
 }
 
-static bool is_named(const struct backup *b, const struct s3_object *o)
-{
-    struct kbackup_piece piece;
-    return kbackup_piece_parse(o->name + strlen(b->folder), &piece) &&
-           kbackup_pieces_find(&b->state.pieces, &piece);
-}
+// ---- what a point has
 
-static const char is_missing[] = "is missing";
-
-// NULL: it is there and right.
-static const char *fault_of(const struct cluster *c, const struct backup *b,
-                            const struct kbackup_piece *piece)
+// Null: they are not in the store.
+static struct slice bytes_of(const struct cluster *c, const struct backup_extent *x)
 {
-    char name[KBACKUP_NAME_MAX];
-    kbackup_piece_fmt(piece, name);
-    const struct s3_object *o = object_of(c, b, name);
-    if (!o) {
-        return is_missing;
+    struct arena mem = {0};
+    const struct s3_object *o =
+        s3_get(&c->tiers.store->s3, kpoint_pack_fmt(&mem, TIERS_PREFIX, x->round, x->nonce));
+    arena_fini(&mem);
+    if (!x->size || !o || (size_t)x->at + (size_t)x->size > o->bytes.n) {
+        return x->size ? SLICE_NULL : SLICE_LIT("");
     }
-    struct slice log = buf_slice(&o->bytes);
-    if (log.n != piece->size || crc32c(0, log) != piece->crc) {
-        return "is damaged";
-    }
-    // The next piece may begin inside a batch, where the log began then. It has that whole batch.
-    int64_t end = piece->end < b->state.end ? truth_batch_base(b->of, piece->end) : piece->end;
-    bool is_committed =
-        piece->end <= b->of->end && copies_are_committed(b->of, log, piece->start, end);
-    return is_committed ? NULL : "has other batches than the committed ones";
+    return slice_of(o->bytes.p + x->at, (size_t)x->size);
 }
 
-// A new leader cannot tell that the store has taken an old state. Its next listing finds the gap.
-static void check_pieces(struct cluster *c, const struct backup *b)
+static struct slice batches_of(const struct cluster *c, const struct backup_chain *chain,
+                               struct arena *mem)
 {
-    for (size_t i = 0; i < b->state.pieces.n; i++) {
-        const struct kbackup_piece *piece = &b->state.pieces.v[i];
-        const char *fault = fault_of(c, b, piece);
-        bool is_inherited = b->of->has_old_backup && piece->epoch < b->state.leader_epoch;
-        if (fault &&
-            !(fault == is_missing && is_inherited && excuse(c->w, EXCUSE_OLD_BACKUP_STATE))) {
-            report_fail(&c->w->report, "the piece at %" PRId64 " of the backup of %s %s",
-                        piece->start, b->of->name, fault);
-            return;
+    struct buf all = {0};
+    for (int32_t i = 0; i < chain->extents_n; i++) {
+        buf_put_slice(&all, bytes_of(c, &chain->extents[i]));
+    }
+    struct slice copy = arena_copy(mem, buf_slice(&all));
+    buf_fini(&all);
+    return copy;
+}
+
+static void take_groups(const struct point *p, const struct saved_groups *groups,
+                        struct ledger_offset *v, size_t *n)
+{
+    for (const struct saved_group *g = groups->groups; g < groups->groups + groups->groups_n; g++) {
+        for (int32_t i = 0; !g->is_share && i < g->positions_n && *n < LEDGER_OFFSETS_MAX; i++) {
+            const struct saved_position *at = &g->positions[i];
+            const struct saved_topic *t = saved_topic_of(p, &at->topic_id);
+            if (t) {
+                v[(*n)++] = (struct ledger_offset){g->name, t->name, at->partition, at->offset};
+            }
         }
     }
 }
 
-static void check_front(struct cluster *c, const struct backup *b)
+static void take_offsets(const struct point *p, struct arena *mem, struct ledger_point *to)
 {
-    const struct kbackup_state *s = &b->state;
-    int64_t first = s->pieces.n ? s->pieces.v[0].start : s->end;
-    int64_t end = copies_end(&c->tiers, b->of, b->of->trimmed);
-    // When a topic leaves the store, its copies go at once. An earlier state may arrive after that.
-    bool may_leave = c->truth.has_dropped && strcmp(b->of->topic->name, topic_names[SCRATCH]) == 0;
-    bool has_left = may_leave && s->start == s->end;
-    if (!has_left && (s->start > b->of->trimmed || (end < first && !may_leave))) {
-        report_fail(&c->w->report,
-                    "the backup of %s starts at %" PRId64 ", and its pieces at %" PRId64
-                    ", but the log starts at %" PRId64 ", and its copies end at %" PRId64,
-                    b->of->name, s->start, first, b->of->trimmed, end);
+    struct ledger_offset *v = arena_alloc(mem, LEDGER_OFFSETS_MAX * sizeof(*v));
+    for (int32_t i = 0; i < p->is->groups_n; i++) {
+        int64_t time_ms;
+        const struct saved_groups *groups = ksaved_decode(p->is->groups[i], i, mem, &time_ms);
+        must(groups || !p->is->groups[i].n);
+        if (groups) {
+            take_groups(p, groups, v, &to->offsets_n);
+        }
+    }
+    to->offsets = v;
+}
+
+static struct ledger_point in_ledger(const struct cluster *c, const struct point *p,
+                                     struct arena *mem)
+{
+    struct ledger_saved_log *logs =
+        arena_alloc(mem, ((size_t)p->is->topics_n * PARTITIONS_MAX + 1) * sizeof(*logs));
+    struct ledger_point to = {.name = p->name,
+                              .logs = logs,
+                              .has_gaps = p->is->gap_count > 0,
+                              .has_cut = p->has_cut,
+                              .is_lossless = c->stage != STAGE_DRILL && !c->truth.has_losses};
+    for (const struct backup_topic *t = p->is->topics; t < p->is->topics + p->is->topics_n; t++) {
+        const char *name = arena_fmt(mem, "%.*s", SLICE_ARG(t->name));
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            const struct backup_partition *x = &t->partitions[i];
+            if (x->gap != KPOINT_GONE) {
+                logs[to.logs_n++] = (struct ledger_saved_log){{name, t->id.bytes, i},
+                                                              &x->log,
+                                                              x->saved.end,
+                                                              batches_of(c, &x->saved, mem),
+                                                              x->gap == KPOINT_WHOLE};
+            }
+        }
+    }
+    take_offsets(p, mem, &to);
+    return to;
+}
+
+// ---- a new point
+
+// The next extent may begin inside a batch, where the log began then. It has that whole batch.
+static bool is_committed(const struct partition *of, const struct backup_extent *x, bool is_last,
+                         struct slice bytes)
+{
+    return x->end <= of->end &&
+           copies_are_committed(of, bytes, truth_batch_base(of, x->start),
+                                is_last ? x->end : truth_batch_base(of, x->end));
+}
+
+static void check_extents(struct cluster *c, const struct point *p, const char *name,
+                          const struct backup_chain *chain, const struct partition *followed)
+{
+    for (int32_t i = 0; i < chain->extents_n; i++) {
+        const struct backup_extent *x = &chain->extents[i];
+        struct slice bytes = bytes_of(c, x);
+        const char *fault = !bytes.p                                          ? "is missing"
+                            : x->size && crc32c(0, bytes) != (uint32_t)x->crc ? "is damaged"
+                            : followed && !is_committed(followed, x, x->end == chain->end, bytes)
+                                ? "has other batches than the committed ones"
+                                : NULL;
+        if (fault) {
+            report_fail(&c->w->report, "in %s the extent from %" PRId64 " to %" PRId64 " of %s %s",
+                        p->name, x->start, x->end, name, fault);
+        }
     }
 }
 
-// A store that ignores conditions may take an old state, which the leader has to replace.
-static bool is_checked(const struct cluster *c, const struct backup *b)
+static void check_segments(struct cluster *c, const struct point *p, const struct backup_topic *t,
+                           int32_t index, const char *when)
 {
-    const struct s3_object *state = b->of ? object_of(c, b, KBACKUP_STATE) : NULL;
-    return b->of && !b->of->topic->deleted && !b->of->topic->internal &&
-           tiers_follow_truth(c, b->of) && !(state && state->is_outdated);
+    const struct backup_log *log = &t->partitions[index].log;
+    int64_t end = copies_stored_end(c, t->id.bytes, index, log->start);
+    if (end < log->floor) {
+        report_fail(&c->w->report,
+                    "%s needs the segments of %.*s-%d from %" PRId64 " to %" PRId64
+                    ", but %s they end at %" PRId64,
+                    p->name, SLICE_ARG(t->name), index, log->start, log->floor, when, end);
+    }
+}
+
+static void check_partition(struct cluster *c, const struct point *p, const struct backup_topic *t,
+                            int32_t index, struct arena *mem)
+{
+    const struct backup_partition *x = &t->partitions[index];
+    const struct partition *of = copies_partition(c, t->id.bytes, index);
+    const char *name = arena_fmt(mem, "%.*s-%d", SLICE_ARG(t->name), index);
+    of = of && !of->topic->deleted && tiers_follow_truth(c, of) ? of : NULL;
+    report_line(&c->w->report,
+                "%s: %s from %" PRId64 ", in %d extents from %" PRId64 " to %" PRId64 ", gap %d",
+                p->name, name, x->log.start, x->saved.extents_n, x->log.floor, x->saved.end,
+                x->gap);
+    check_extents(c, p, name, &x->saved, of);
+    check_segments(c, p, t, index, "in the store");
+    if ((of && x->log.start > of->trimmed) || kpoint_chain_start(&x->saved) > x->log.floor ||
+        (x->gap != KPOINT_WHOLE && x->gap != KPOINT_GONE && !p->is->gap_count)) {
+        report_fail(&c->w->report, "%s lacks records of %s, and does not say so", p->name, name);
+    }
+}
+
+static void check_point(struct cluster *c, struct point *p)
+{
+    struct arena mem = {0};
+    for (int32_t i = 0; i < p->is->gaps_n; i++) {
+        report_line(&c->w->report, "%s: %.*s", p->name, SLICE_ARG(p->is->gaps[i]));
+    }
+    for (const struct backup_topic *t = p->is->topics; t < p->is->topics + p->is->topics_n; t++) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            check_partition(c, p, t, i, &mem);
+        }
+    }
+    struct ledger_point is = in_ledger(c, p, &mem);
+    for (const struct ledger_offset *o = is.offsets; o < is.offsets + is.offsets_n; o++) {
+        report_line(&c->w->report, "%s: group %.*s has offset %" PRId64 " in %.*s-%d", p->name,
+                    SLICE_ARG(o->group), o->offset, SLICE_ARG(o->topic), o->partition);
+    }
+    p->has_cut = ledger_check_point(&c->ledger, &is);
+    c->w->fig.points++;
+    c->w->fig.cuts += p->has_cut;
+    arena_fini(&mem);
+}
+
+static bool is_before(const struct backup_point *a, const struct backup_point *b)
+{
+    return a->round != b->round ? a->round < b->round : a->time_ms < b->time_ms;
+}
+
+// The first partition of each topic is as in the point before.
+static void plant_torn_point(struct point *p)
+{
+    for (struct backup_topic *t = p->is->topics; t < p->is->topics + p->is->topics_n; t++) {
+        struct backup_chain *chain = t->partitions_n ? &t->partitions[0].saved : NULL;
+        if (chain && chain->extents_n > 1) {
+            chain->end = chain->extents[--chain->extents_n].start;
+        }
+    }
+}
+
+static struct point **link_of(struct cluster *c, const struct s3_object *o)
+{
+    struct point **link = &c->tiers.points;
+    while (*link && strcmp((*link)->object, o->name) != 0) {
+        link = &(*link)->older;
+    }
+    return link;
 }
 
 void backups_on_put(struct cluster *c, const struct s3_object *o)
 {
-    struct backup b = backup_with(c, o);
-    if (b.of && o->is_outdated) {
-        b.of->topic->partitions[b.of->index].has_old_backup = true;
+    if (!strstr(o->name, KPOINT_POINTS) || *link_of(c, o)) {
+        return;
     }
-    if (is_checked(c, &b) && is_state(&b, o)) {
-        check_pieces(c, &b);
-        check_front(c, &b);
+    int64_t time_ms;
+    struct point *p = mem_zalloc(sizeof(*p)), **link = &c->tiers.points;
+    must(kpoint_decode(arena_copy(&p->mem, buf_slice(&o->bytes)), &p->mem, &p->is) == ERR_OK);
+    p->cluster = ksaved_decode(p->is->cluster, KSAVED_CLUSTER, &p->mem, &time_ms);
+    must(p->cluster);
+    p->object = arena_fmt(&p->mem, "%s", o->name);
+    p->name = arena_fmt(&p->mem, "point %" PRId64 " of broker %d", p->is->round, p->is->broker);
+    while (*link && is_before(p->is, (*link)->is)) {
+        link = &(*link)->older;
     }
-    kbackup_state_fini(&b.state);
+    p->older = *link;
+    *link = p;
+    if (c->w->opt.plant == PLANT_TORN_POINT) {
+        plant_torn_point(p);
+    }
+    if (is_kept(c, p)) { // a write may arrive long after its broker has given it up
+        check_point(c, p);
+    }
 }
+
+// ---- deletions
 
 void backups_on_delete(struct cluster *c, const struct s3_object *o)
 {
-    struct backup b = backup_with(c, o);
-    if (is_checked(c, &b) && (is_state(&b, o) ? !c->truth.has_dropped : is_named(&b, o))) {
-        report_fail(&c->w->report, "%s is deleted, but the backup of %s needs it", o->name,
-                    b.of->name);
+    struct backup_pack pack;
+    struct point **link = link_of(c, o);
+    if (*link && is_kept(c, *link)) {
+        report_fail(&c->w->report, "%s is deleted, but it has not expired", (*link)->name);
     }
-    kbackup_state_fini(&b.state);
+    if (*link) {
+        free_point(link);
+    }
+    for (const struct point *p = c->tiers.points; p && is_pack(o, &pack); p = p->older) {
+        if (is_kept(c, p) && uses(p, &pack)) {
+            report_fail(&c->w->report, "%s is deleted, but %s needs it", o->name, p->name);
+        }
+    }
 }
 
+void backups_on_lost_segment(struct cluster *c, const struct ktier_partition *of)
+{
+    struct kmsg_uuid id;
+    memcpy(id.bytes, of->topic_id, sizeof(id));
+    for (const struct point *p = c->tiers.points; p && is_kept(c, p); p = p->older) {
+        const struct backup_topic *t = kpoint_topic(p->is, &id);
+        if (t && of->index < t->partitions_n) {
+            check_segments(c, p, t, of->index, "after a deletion");
+        }
+    }
+}
+
+// ---- at rest
+
+bool backups_hold(const struct cluster *c, const struct partition *of, int64_t end)
+{
+    struct kmsg_uuid id;
+    memcpy(id.bytes, of->topic->id, sizeof(id));
+    for (const struct point *p = c->tiers.points; p; p = p->older) {
+        const struct backup_partition *x = kpoint_partition(p->is, &id, of->index);
+        if (x && (x->log.start < end || of->topic->deleted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A long retention keeps the packs of failed rounds, too.
 bool backups_may_keep(const struct cluster *c, const struct s3_object *o)
 {
-    struct backup b = backup_with(c, o);
-    bool may = !b.of || b.of->lost || !b.of->topic->deleted || tiers_excuse_leftover(c, b.of, o);
-    kbackup_state_fini(&b.state);
-    return may;
+    struct backup_pack pack;
+    bool is_needed = !is_pack(o, &pack) || c->tiers.backup_retention_ms == TIERS_DAY_MS;
+    for (const struct point *p = c->tiers.points; p && !is_needed; p = p->older) {
+        is_needed = uses(p, &pack);
+    }
+    return is_needed;
+}
+
+static bool wants_backup(const struct cluster *c, const struct topic *t)
+{
+    const struct ktopic *is =
+        ktopics_get(&c->brokers[0].run.broker->meta.topics, slice_str(t->name));
+    enum { AUTO, ALWAYS };
+    return is && !t->internal && !is->conf.remote_copy_off &&
+           (is->conf.remote_backup == AUTO ? is->conf.remote || t->is_compacted
+                                           : is->conf.remote_backup == ALWAYS);
+}
+
+static bool has_topic(const struct cluster *c, const struct point *p, const struct topic *t,
+                      struct buf *why)
+{
+    struct kmsg_uuid id;
+    memcpy(id.bytes, t->id, sizeof(id));
+    bool is_wanted = t->exists && wants_backup(c, t);
+    for (int32_t i = 0; i < t->partitions_n && !why->n; i++) {
+        const struct partition *of = &t->partitions[i];
+        const struct backup_partition *x = kpoint_partition(p->is, &id, i);
+        if (is_wanted ? !x
+                      : x && !(x->gap == KPOINT_GONE && c->w->opt.kraft &&
+                               excuse(c->w, EXCUSE_FORGOTTEN_TOPIC))) {
+            buf_fmt(why, "%s %s %s", p->name, x ? "still has" : "lacks", of->name);
+        } else if (is_wanted && x->saved.end != of->end && tiers_follow_truth(c, of)) {
+            buf_fmt(why, "in %s %s ends at %" PRId64 ", and its log at %" PRId64, p->name, of->name,
+                    x->saved.end, of->end);
+        }
+    }
+    return why->n == 0;
+}
+
+static bool is_current(struct cluster *c, const struct point *p, struct buf *why)
+{
+    bool has_gone_topic = false;
+    for (const struct topic *t = c->truth.topics; t; t = t->older) {
+        if (!has_topic(c, p, t, why)) {
+            return false;
+        }
+    }
+    for (int32_t i = 0; i < p->cluster->topics_n; i++) {
+        has_gone_topic |= p->cluster->topics[i].is_gone;
+    }
+    if (p->is->gap_count && !has_gone_topic) {
+        buf_fmt(why, "%s has a gap: %.*s", p->name, SLICE_ARG(p->is->gaps[0]));
+        return false;
+    }
+    struct arena mem = {0};
+    struct ledger_point is = in_ledger(c, p, &mem);
+    (void)ledger_point_is_current(&c->ledger, &is, why);
+    arena_fini(&mem);
+    return why->n == 0;
 }
 
 bool backups_are_at_rest(const struct cluster *c, struct buf *why)
 {
-    const struct topic *t = truth_topic(&c->truth, topic_names[STEADY]);
-    for (int32_t i = 0; c->tiers.backup_ms >= 0 && i < t->partitions_n && !why->n; i++) {
-        struct backup b;
-        name_folder(&t->partitions[i], &b);
-        load_state(c, &b);
-        if (b.state.end < b.of->end && tiers_follow_truth(c, b.of)) {
-            buf_fmt(why, "the backup of %s ends at %" PRId64 ", and its log at %" PRId64,
-                    b.of->name, b.state.end, b.of->end);
-        }
-        for (size_t k = 0; k < b.state.pieces.n && !why->n && tiers_follow_truth(c, b.of); k++) {
-            const char *fault = fault_of(c, &b, &b.state.pieces.v[k]);
-            if (fault) {
-                buf_fmt(why, "a piece of the backup of %s %s", b.of->name, fault);
-            }
-        }
-        kbackup_state_fini(&b.state);
+    const struct point *newest = c->tiers.points;
+    if (c->tiers.backup_ms < 0 || !newest) {
+        buf_fmt(why, "%s", !newest == (c->tiers.backup_ms < 0) ? "" : "the backup ignores its lag");
+        return why->n == 0;
     }
-    return why->n == 0;
+    if (newest->older && c->tiers.backup_retention_ms < TIERS_DAY_MS) {
+        buf_fmt(why, "%s does not expire", newest->older->name);
+        return false;
+    }
+    return is_current(c->truth.cluster, newest, why);
+}
+
+// ---- a restore
+
+struct backups_choice backups_choose(struct cluster *c, bool (*is_backed_up)(const char *topic),
+                                     int64_t until_ns)
+{
+    const struct point *chosen = c->tiers.points;
+    if (!chosen) {
+        report_fail(&c->w->report, "the store has no restore point");
+        return (struct backups_choice){0};
+    }
+    uint64_t n = 0;
+    bool is_any = world_chance(c->w, 2, 3) && c->w->opt.plant != PLANT_OLD_BACKUP;
+    for (const struct point *p = chosen; is_any && p && is_kept(c, p); p = p->older) {
+        chosen = world_chance(c->w, 1, ++n) ? p : chosen;
+    }
+    int64_t at_ms = is_any ? chosen->is->time_ms : 0;
+    for (chosen = c->tiers.points; is_any && chosen->is->time_ms > at_ms;) { // clocks differ
+        chosen = chosen->older;
+    }
+    struct arena mem = {0};
+    struct ledger_point is = in_ledger(c, chosen, &mem);
+    report_line(&c->w->report, "operator: she wants %s", chosen->name);
+    ledger_on_total_loss(&c->ledger, &is, is_backed_up, chosen == c->tiers.points ? until_ns : 0);
+    arena_fini(&mem);
+    return (struct backups_choice){.at_ms = at_ms, .round = chosen->is->round};
 }

@@ -16,15 +16,26 @@ void copies_fini(struct tiers *t)
         mem_free(t->copies[i].name);
     }
     mem_free(t->copies);
+    for (size_t i = 0; i < t->stored_n; i++) {
+        mem_free(t->stored[i].name);
+    }
+    mem_free(t->stored);
+    backups_fini(t);
+}
+
+struct partition *copies_partition(const struct cluster *c, const uint8_t topic_id[KTIER_ID],
+                                   int32_t index)
+{
+    struct topic *t = c->truth.topics;
+    while (t && memcmp(t->id, topic_id, KTIER_ID) != 0) {
+        t = t->older;
+    }
+    return t && index < PARTITIONS_MAX ? &t->partitions[index] : NULL;
 }
 
 static struct partition *partition_of(const struct cluster *c, const struct ktier_partition *of)
 {
-    struct topic *t = c->truth.topics;
-    while (t && memcmp(t->id, of->topic_id, KTIER_ID) != 0) {
-        t = t->older;
-    }
-    return t && of->index < PARTITIONS_MAX ? &t->partitions[of->index] : NULL;
+    return copies_partition(c, of->topic_id, of->index);
 }
 
 static struct copy *copy_of(const struct tiers *t, const uint8_t id[KTIER_ID])
@@ -224,6 +235,55 @@ static struct copy *copy_with(const struct cluster *c, const struct s3_object *o
     return parse_name(o, &r, &suffix) ? copy_of(&c->tiers, r.id) : NULL;
 }
 
+int64_t copies_stored_end(const struct cluster *c, const uint8_t topic_id[KTIER_ID], int32_t index,
+                          int64_t from)
+{
+    const struct tiers *t = &c->tiers;
+    for (int64_t before = -1; before != from;) {
+        before = from;
+        for (const struct stored *x = t->stored; x && x < t->stored + t->stored_n; x++) {
+            if (x->index == index && x->start <= from && x->end > from &&
+                memcmp(x->topic_id, topic_id, KTIER_ID) == 0) {
+                from = x->end;
+            }
+        }
+    }
+    return from;
+}
+
+// Adds the segment of this object if it is complete, or removes it.
+static void note_stored(struct cluster *c, const struct s3_object *o, bool is_deleted)
+{
+    struct tiers *t = &c->tiers;
+    struct arena mem = {0};
+    struct ktier_record r = {0};
+    struct ktier_manifest m;
+    struct slice suffix;
+    const char *why;
+    if (!parse_name(o, &r, &suffix)) {
+        return;
+    }
+    const char *name = ktier_segment_name(&mem, TIERS_PREFIX, &r);
+    size_t i = 0;
+    while (i < t->stored_n && strcmp(t->stored[i].name, name) != 0) {
+        i++;
+    }
+    if (is_deleted && i < t->stored_n) {
+        mem_free(t->stored[i].name);
+        t->stored[i] = t->stored[--t->stored_n];
+        backups_on_lost_segment(c, &r.of);
+    } else if (!is_deleted && i == t->stored_n && log_of(&t->store->s3, name, &mem).p) {
+        const struct s3_object *text =
+            s3_get(&t->store->s3, arena_fmt(&mem, "%s" KTIER_MANIFEST, name));
+        must(ktier_manifest_parse(buf_slice(&text->bytes), &mem, &m, &why) == ERR_OK);
+        mem_grow((void **)&t->stored, &t->stored_cap, ++t->stored_n, sizeof(*t->stored));
+        t->stored[i] =
+            (struct stored){mem_strdup(name), {0}, r.of.index, r.start, m.segment.last + 1};
+        memcpy(t->stored[i].topic_id, r.of.topic_id, KTIER_ID);
+    }
+    arena_fini(&mem);
+}
+
 static void on_put(void *owner, struct s3_object *o)
 {
     struct cluster *c = owner;
@@ -231,6 +291,7 @@ static void on_put(void *owner, struct s3_object *o)
     if (c->w->opt.plant == PLANT_SHORT_OBJECT && strstr(o->name, KTIER_LOG)) {
         o->bytes.n--;
     }
+    note_stored(c, o, false);
     backups_on_put(c, o);
 }
 
@@ -245,6 +306,7 @@ static void on_delete(void *owner, const struct s3_object *o)
         report_fail(&c->w->report, "%s is deleted, but no present leader has recorded that",
                     o->name);
     }
+    note_stored(c, o, true);
     backups_on_delete(c, o);
 }
 
@@ -273,6 +335,9 @@ static bool may_stay(const struct cluster *c, const struct s3_object *o)
     const struct partition *p = partition_of(c, &r.of);
     if (!x || !tiers_follow_truth(c, p)) {
         return !tiers_follow_truth(c, p);
+    }
+    if (backups_hold(c, p, x->end)) {
+        return true;
     }
     if (x->doomed_ns && o->note >= x->doomed_ns) {
         return excuse(c->w, EXCUSE_LATE_OBJECT);

@@ -333,7 +333,7 @@ static void lost_cluster(struct operator_state *o)
     operator_pause(o, lag_ns + faults_up_to(w, 5000));
     c->has_load = false;
     crash(o, o->nodes, o->nodes);
-    ledger_on_total_loss(&c->ledger, is_backed_up, w->now_ns - lag_ns);
+    int64_t until_ns = w->now_ns - lag_ns;
     for (uint32_t i = 0; o->nodes & 1U << i; i++) {
         bool is_server = !w->quorum_truth && i < c->first_broker; // it keeps its myid
         crashdisk_lose(w->hosts[i]->disk, is_server ? "/data/version-2" : "/");
@@ -344,6 +344,8 @@ static void lost_cluster(struct operator_state *o)
             quorum_truth_on_loss(w->quorum_truth, w->hosts[i]);
         }
     }
+    o->point = backups_choose(c, is_backed_up, until_ns);
+    o->deleted_to = 0; // the point may have that topic
     operator_start(o, o->nodes);
     operator_restore(o);
 }

@@ -284,7 +284,7 @@ static bool restore(struct operator_state *o)
         o->strikes--;
         store_strike(o->cluster->tiers.store, faults_up_to(o->w, 3000));
     }
-    return !shell_restore(&o->shell);
+    return !shell_restore(&o->shell, &o->point);
 }
 
 void operator_restore(struct operator_state *o)

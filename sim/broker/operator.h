@@ -19,6 +19,7 @@ struct operator_state {
     size_t deleted_to;      // the last batch that a former scratch topic may have had
     bool has_old_metadata;
     int strikes;                    // faults of the store that may still hit her restore
+    struct backups_choice point;    // that she restores
     struct layout layout;           // when she last waited for the whole cluster
     const struct placed *focus;     // her job needs only this partition; NULL: it needs all
     struct ledger_reading *reading; // during an audit

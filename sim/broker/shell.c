@@ -504,6 +504,7 @@ struct restoring {
     struct ktask task;
     struct arena mem;
     struct kfailure failure;
+    struct slice point;
 };
 
 // Returns the response, which is valid until the next call, or NULL after any failure.
@@ -558,7 +559,8 @@ static void restore_topic(struct restoring *r, int32_t broker, const struct save
     struct restore_topic_request q = {.topic = t->name,
                                       .topic_id = t->id,
                                       .partitions = t->partitions,
-                                      .replication_factor = t->replication_factor};
+                                      .replication_factor = t->replication_factor,
+                                      .point = r->point};
     q.configs = arena_alloc(&r->mem, ((size_t)t->settings_n + 1) * sizeof(*q.configs));
     for (const struct saved_setting *x = t->settings; q.configs_n < t->settings_n; x++) {
         q.configs[q.configs_n++] = (struct restore_topic_request_config){x->name, x->value};
@@ -571,8 +573,10 @@ static void restore_topic(struct restoring *r, int32_t broker, const struct save
 
 static void restore_topics(struct restoring *r, struct kmsg_uuid generation)
 {
-    const struct restore_cluster_response *a = take_step(
-        r, 0, (struct restore_cluster_request){KSAVED_READ, generation, .object = KSAVED_CLUSTER});
+    const struct restore_cluster_response *a =
+        take_step(r, 0,
+                  (struct restore_cluster_request){KSAVED_READ, generation,
+                                                   .object = KSAVED_CLUSTER, .point = r->point});
     int64_t time_ms;
     const struct saved_cluster *saved =
         a ? ksaved_decode(arena_copy(&r->mem, a->content), KSAVED_CLUSTER, &r->mem, &time_ms)
@@ -585,7 +589,23 @@ static void restore_topics(struct restoring *r, struct kmsg_uuid generation)
     }
 }
 
-int16_t shell_restore(struct shell *s)
+// A repeated command keeps its point.
+static void choose_point(struct restoring *r, struct backups_choice *wanted)
+{
+    struct restore_cluster_request q = {
+        .step = KSAVED_CHOOSE, .until_ms = wanted->at_ms, .round = -1};
+    const struct restore_cluster_response *a = *wanted->name ? NULL : take_step(r, 0, q);
+    if (a && a->choice.point.round != wanted->round) {
+        report_fail(&r->shell->host->w->report,
+                    "the restore takes point %" PRId64 " instead of %" PRId64 ": %.*s",
+                    a->choice.point.round, wanted->round, SLICE_ARG(a->choice.flaw));
+    } else if (a) {
+        snprintf(wanted->name, sizeof(wanted->name), "%.*s", SLICE_ARG(a->choice.point.name));
+    }
+    r->point = slice_str(wanted->name);
+}
+
+int16_t shell_restore(struct shell *s, struct backups_choice *wanted)
 {
     struct restoring r = {.shell = s};
     const struct restore_cluster_response *a =
@@ -594,7 +614,9 @@ int16_t shell_restore(struct shell *s)
     if (a) {
         generation = a->owner.is_self ? a->owner.source : a->owner.id;
     }
-    if (a && !a->owner.is_self) {
+    bool takes = a && !a->owner.is_self;
+    choose_point(&r, wanted);
+    if (takes) {
         (void)take_step(&r, 0,
                         (struct restore_cluster_request){KSAVED_TAKE, generation, generation,
                                                          .is_restoring = true});
@@ -603,8 +625,9 @@ int16_t shell_restore(struct shell *s)
         (void)take_step(&r, id, (struct restore_cluster_request){.step = KSAVED_AWAIT});
     }
     restore_topics(&r, generation);
-    (void)take_step(
-        &r, 0, (struct restore_cluster_request){.step = KSAVED_ACLS, .generation = generation});
+    (void)take_step(&r, 0,
+                    (struct restore_cluster_request){
+                        .step = KSAVED_ACLS, .generation = generation, .point = r.point});
     int16_t code = end(s, &r.task, "tier restore", r.failure);
     arena_fini(&r.mem);
     return code;

@@ -71,7 +71,7 @@ int16_t shell_find_offsets(struct shell *s, int topic, const struct started_grou
 int16_t shell_undelete(struct shell *s, int topic, struct kmsg_uuid id);
 int16_t shell_dismiss(struct shell *s, int topic); // sends what `adopt --dismiss` sends
 // Sends the requests of `tier restore` for the topics, until one of them has to be repeated.
-int16_t shell_restore(struct shell *s);
+int16_t shell_restore(struct shell *s, struct backups_choice *wanted);
 int16_t shell_give_up(struct shell *s, const char *folder); // as `topic verify --give-up`
 int16_t shell_elect_unclean(struct shell *s);
 int16_t shell_set(struct shell *s, const char *topic, const char *key, const char *value);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "broker/replication/backup/point.h"
 #include "broker/server/parts.h"
 #include "sim/broker/user.h"
 #include "sim/store.h"
@@ -24,6 +25,9 @@ void tiers_begin(struct cluster *c)
     t->retention_ms = world_chance(w, 1, 2) ? 4000 + (int64_t)world_below(w, 8000) : -1;
     bool has_backups = world_chance(w, 1, 2) || drill_kind_of(&w->opt) == FAULT_RESTORE;
     t->backup_ms = has_backups ? 2000 << world_below(w, 3) : -1;
+    t->backup_retention_ms =
+        world_chance(w, 1, 3) ? TIERS_DAY_MS : (int32_t)world_below(w, 4) * 5000;
+    t->opts = world_chance(w, 1, 3);
     t->is_steady_tiered = !t->begins_late;
     if (w->opt.linked) { // the link copies the retention, and both clusters have the same stages
         t->retention_bytes = w->cluster->tiers.retention_bytes;
@@ -46,6 +50,14 @@ static void put_store(struct buf *text, struct world *w)
         buf_fmt(text, "rsm.config.storage.s3.api.call.attempt.timeout=%d\n",
                 2000 << world_below(w, 3));
     }
+    if (world_chance(w, 1, 2)) {
+        buf_fmt(text, "rsm.config.storage.s3.multipart.upload.part.size=%d\n",
+                1024 << world_below(w, 3));
+    }
+    if (world_chance(w, 1, 4)) {
+        buf_fmt(text, "rsm.config.upload.rate.limit.bytes.per.second=%d\n",
+                65536 << world_below(w, 4));
+    }
 }
 
 // Brokers differ, so that their segments overlap, and a follower's log may begin before or behind
@@ -62,6 +74,7 @@ void tiers_put_settings(struct cluster *c, struct buf *text)
     buf_fmt(text, "rlmm.config.remote.log.metadata.topic.min.isr=%d\n", c->min_insync);
     buf_fmt(text, "remote.log.backup.max.lag.ms=%d\n",
             c->tiers.backup_ms * (w->opt.plant == PLANT_OLD_BACKUP ? 8 : 1));
+    buf_fmt(text, "remote.log.backup.retention.ms=%d\n", c->tiers.backup_retention_ms);
     buf_fmt(text, "remote.log.manager.task.interval.ms=%d\n", 500 << world_below(w, 3));
     buf_fmt(text, "remote.list.offsets.request.timeout.ms=%d\n", BROKER_TIMEOUT_MS);
     buf_fmt(text, "remote.log.reader.threads=%d\n", 2 << world_below(w, 3));
@@ -128,9 +141,29 @@ static void configure_scratch(struct user *u, bool drops)
     alter(u, SCRATCH, v, sizeof(v) / sizeof(*v));
 }
 
+static void opt(struct user *u, int topic, const char *choice)
+{
+    struct tiers *t = &u->cluster->tiers;
+    struct incremental_alter_configs_request_config v = {SLICE_LIT("remote.log.backup.enable"), SET,
+                                                         slice_str(choice)};
+    t->is_opting = true;
+    t->asks_opt_out = strcmp(choice, "false") == 0;
+    t->may_have_opted_out |= topic == KEYED && t->asks_opt_out;
+    alter(u, topic, &v, 1);
+}
+
+// The steady topic can only join, which matters before it is tiered.
+static void opt_any(struct user *u)
+{
+    static const char *const choices[] = {"auto", "true", "false"};
+    int topic = (int)world_below(u->w, TOPICS);
+    opt(u, topic, choices[world_below(u->w, topic == STEADY ? 2 : 3)]);
+}
+
 bool tiers_configure(struct user *u)
 {
-    const struct tiers *t = &u->cluster->tiers;
+    struct tiers *t = &u->cluster->tiers;
+    t->is_opting = false;
     enum stage stage = u->cluster->stage;
     if (!u->w->opt.tiered || stage == STAGE_BEGIN) {
         return false;
@@ -142,6 +175,10 @@ bool tiers_configure(struct user *u)
         configure_steady(u, true);
     } else if (stage == STAGE_STORM && t->drops && world_chance(u->w, 1, 10)) {
         configure_scratch(u, world_chance(u->w, 1, 2));
+    } else if (stage == STAGE_STORM && t->opts && world_chance(u->w, 1, 8)) {
+        opt_any(u);
+    } else if (stage != STAGE_STORM && t->may_have_opted_out) {
+        opt(u, KEYED, "auto");
     }
     return u->waiting;
 }
@@ -150,8 +187,12 @@ void tiers_on_configured(struct user *u, const struct incremental_alter_configs_
 {
     struct tiers *t = &u->cluster->tiers;
     const struct incremental_alter_configs_response_result *r = a->responses;
-    if (!user_retries(u, r->error_code) && !r->error_code &&
-        slice_eq_str(r->resource_name, topic_names[STEADY])) {
+    if (user_retries(u, r->error_code) || r->error_code) {
+        return;
+    }
+    if (t->is_opting && slice_eq_str(r->resource_name, topic_names[KEYED])) {
+        t->may_have_opted_out = t->asks_opt_out;
+    } else if (!t->is_opting && slice_eq_str(r->resource_name, topic_names[STEADY])) {
         t->is_steady_tiered = true;
         t->is_paused = t->asks_pause;
     }
@@ -178,10 +219,10 @@ static void plant_deposed_leader(struct cluster *c)
     }
 }
 
-static void plant_lost_piece(struct s3 *s3)
+static void plant_lost_pack(struct s3 *s3)
 {
     for (size_t i = s3->n; i-- > 0;) {
-        if (strstr(s3->v[i].name, ".reeve/partitions/") && strstr(s3->v[i].name, ".log")) {
+        if (strstr(s3->v[i].name, KPOINT_PACKS)) {
             s3_del(s3, s3->v[i].name);
         }
     }
@@ -234,8 +275,8 @@ void tiers_look(struct cluster *c)
     }
     if (c->w->opt.plant == PLANT_DEPOSED_DELETES) {
         plant_deposed_leader(c);
-    } else if (c->w->opt.plant == PLANT_LOST_PIECE) {
-        plant_lost_piece(&c->tiers.store->s3);
+    } else if (c->w->opt.plant == PLANT_LOST_PACK) {
+        plant_lost_pack(&c->tiers.store->s3);
     }
 }
 

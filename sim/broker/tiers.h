@@ -6,7 +6,7 @@
 //   tiers.c      the settings, the administrator's changes, the faults of the store
 //   copies.c     which segments are in the store
 //   gaps.c       what a replica has only in the store
-//   backups.c    the objects with the records that are in no copied segment yet
+//   backups.c    the restore points
 //   historian.c  a consumer of old records
 //
 // The truth follows __remote_log_metadata like any topic. A copy counts while that topic has it as
@@ -18,9 +18,11 @@
 //   not count if a later leader has written before it.
 // - A replica has the leader epochs and the open transactions of those records, too.
 // - The start of a log passes a record only if retention or DeleteRecords allows it.
-// - The state of a backup names only pieces that are there, and they begin where the copies end.
+// - A restore point has the committed batches in its packs, and the ledger agrees with it. While it
+//   is kept, the store has these packs and the segments before them.
 // - At rest all closed segments are copied, the disks keep to the local retention, no deleted
-//   record is back from the store, and the store has no objects that nobody needs.
+//   record is back from the store, and the store has no objects that nobody needs. The newest
+//   restore point has everything, and no gap.
 #pragma once
 
 #include "broker/storage/tier/record.h"
@@ -29,11 +31,12 @@
 
 #define TIERS_PREFIX "sim/"
 
-enum { TIERS_SETTINGS_MAX = 4 };
+enum { TIERS_SETTINGS_MAX = 4, TIERS_DAY_MS = 86400000 };
 
 struct broker;
 struct cluster;
 struct plog;
+struct point;
 struct s3_object;
 struct store;
 struct user;
@@ -49,6 +52,14 @@ struct copy {
     int64_t doomed_ns; // when its deletion was recorded
 };
 
+// A segment whose objects are all in the store, whether it is recorded or not.
+struct stored {
+    char *name;
+    uint8_t topic_id[KTIER_ID];
+    int32_t index;
+    int64_t start, end;
+};
+
 struct tiers {
     struct store *store;
 
@@ -56,18 +67,24 @@ struct tiers {
     bool begins_late; // the steady topic becomes tiered during the storm
     bool pauses;      // its copies are turned off and on
     bool drops;       // the scratch topic leaves the store, and loses the records there
+    bool opts;        // topics join and leave the backup
     bool has_outage;  // the run has STAGE_OUTAGE
     int64_t retention_bytes, retention_ms; // of the scratch topic; -1: none
-    int32_t backup_ms;
+    int32_t backup_ms, backup_retention_ms;
 
     bool is_steady_tiered, is_paused; // as the administrator has last been told
     bool asks_pause;
-    int64_t clock_ahead_ms; // no broker's time of day has been further ahead
+    bool may_have_opted_out;      // the compacted topic
+    bool is_opting, asks_opt_out; // in her last request
+    int64_t clock_ahead_ms;       // no broker's time of day has been further ahead
     uint64_t boots[BROKERS_MAX];
     int64_t skipped_ns[BROKERS_MAX]; // when it last skipped metadata, by a start or a snapshot
 
     struct copy *copies;
     size_t copies_n, copies_cap;
+    struct stored *stored;
+    size_t stored_n, stored_cap;
+    struct point *points; // those in the store, the newest first
 };
 
 // tiers.c. These do nothing without --tiered.
@@ -93,6 +110,12 @@ void copies_fini(struct tiers *t);
 void copies_on_batch(struct cluster *c, const struct kbatch *b); // of __remote_log_metadata
 // The first offset from `from` on that is in no copy which counts.
 int64_t copies_end(const struct tiers *t, const struct partition *p, int64_t from);
+// The same for the segments in the store, whether they are recorded or not.
+int64_t copies_stored_end(const struct cluster *c, const uint8_t topic_id[KTIER_ID], int32_t index,
+                          int64_t from);
+// NULL: the truth has not followed that topic.
+struct partition *copies_partition(const struct cluster *c, const uint8_t topic_id[KTIER_ID],
+                                   int32_t index);
 // Whether these bytes are the committed batches between two offsets.
 bool copies_are_committed(const struct partition *p, struct slice log, int64_t start, int64_t end);
 bool copies_are_at_rest(const struct cluster *c, struct buf *why);
@@ -110,4 +133,18 @@ bool gaps_are_at_rest(const struct cluster *c, struct buf *why);
 void backups_on_put(struct cluster *c, const struct s3_object *o);
 void backups_on_delete(struct cluster *c, const struct s3_object *o);
 bool backups_may_keep(const struct cluster *c, const struct s3_object *o);
+// These are about segments. One that ends there may be needed by a point.
+void backups_on_lost_segment(struct cluster *c, const struct ktier_partition *of);
+bool backups_hold(const struct cluster *c, const struct partition *of, int64_t end);
 bool backups_are_at_rest(const struct cluster *c, struct buf *why);
+void backups_fini(struct tiers *t);
+
+struct backups_choice {
+    int64_t at_ms;  // 0: she names no time
+    int64_t round;  // of the point that she expects
+    char name[128]; // as a broker has told her
+};
+
+// After a total loss. It draws a kept point, and passes the rest on to ledger_on_total_loss().
+struct backups_choice backups_choose(struct cluster *c, bool (*is_backed_up)(const char *topic),
+                                     int64_t until_ns);

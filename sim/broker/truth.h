@@ -98,7 +98,6 @@ struct partition {
     int64_t trimmed, recorded_start;
     int32_t recorded_epoch; // the highest of a leader that has written there
     int64_t removed_ns;     // when its deletion was recorded there
-    bool has_old_backup;    // a store that ignores conditions has taken an old state
     size_t entries_cap;
     int64_t stable; // no transaction is open below
     struct {

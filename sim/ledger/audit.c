@@ -40,6 +40,11 @@ void ledger_on_served(struct ledger *l, struct ledger_reading *r, struct ledger_
                     log->name, record.offset);
         return;
     }
+    if (e->is_undone) {
+        report_fail(&l->w->report,
+                    "ledger: %s serves offset %" PRId64 ", which its restore point lacks",
+                    log->name, record.offset);
+    }
     e->is_served = e->was_shown = true;
     e->fate = record.fate;
     r->has_open_txn |= e->fate == LEDGER_OPEN && !r->is_mirror;
@@ -246,7 +251,7 @@ static void judge_log(struct ledger *l, struct ledger_log *log)
         for (struct ledger_entry *e = log->at[offset]; e; e = e->rival) {
             if (is_there(l, log, e) && e->fate != LEDGER_ABORTED) {
                 add_key(&later.served, e);
-            } else if (!is_there(l, log, e) && judge_missing(l, log, &later, e)) {
+            } else if (!is_there(l, log, e) && judge_missing(l, log, &later, e) && !e->is_undone) {
                 add_key(&later.lost, e);
             }
             later.bytes += e->size;

@@ -12,13 +12,13 @@
 #include "sim/crashdisk.h"
 #include "sim/ledger/entries.h"
 
-static bool next_batch(struct slice *rest, struct kbatch *b)
+bool ledger_next_batch(struct slice *rest, struct kbatch *b)
 {
     return kbatch_next(rest, b) == ERR_OK && kbatch_crc_is_valid(b);
 }
 
 // Compaction changes none of these.
-static struct ledger_entry next_record(struct kin *in, const struct kbatch *b)
+struct ledger_entry ledger_next_record(struct kin *in, const struct kbatch *b)
 {
     struct krecord r;
     krecord_next(in, &r);
@@ -88,7 +88,7 @@ static void take_written(struct ledger *l, struct ledger_log *log, const struct 
     struct kin in = kin_of(b->records);
     size_t number = 0;
     for (int32_t i = 0; i < b->count; i++) {
-        struct ledger_entry is = next_record(&in, b);
+        struct ledger_entry is = ledger_next_record(&in, b);
         struct ledger_entry *e = ledger_entry_find(log, is.offset, is.digest);
         if (i == 0 && is.value.n >= LEDGER_LABEL && is.value.p[LEDGER_LABEL - 1] == l->site) {
             number = be32_get(is.value.p);
@@ -96,11 +96,13 @@ static void take_written(struct ledger *l, struct ledger_log *log, const struct 
         if (!e) {
             e = ledger_entry_add(l, log, &is);
             e->is_marker = b->attributes & KBATCH_CONTROL;
+            e->producer_id = b->producer_id;
             e->base = b->base_offset;
             e->last = kbatch_last_offset(b);
             e->batch = e->is_marker ? 0 : number;
             e->size = i == b->count - 1 ? (int32_t)b->bytes.n : 0;
         }
+        e->is_undone &= b->leader_epoch <= e->epoch; // a producer may send it again
         e->epoch = b->leader_epoch > e->epoch ? b->leader_epoch : e->epoch;
         for (struct ledger_entry *x = ledger_entries_at(log, is.offset); x; x = x->rival) {
             x->held_on &= ~disk;
@@ -123,11 +125,11 @@ static void on_write(void *ctx, const struct crashdisk_written *x)
     }
     *x->cursor = *x->cursor <= x->from ? *x->cursor : 0;
     struct slice rest = slice_skip(x->content, x->from);
-    if (next_batch(&rest, &(struct kbatch){0})) { // an earlier batch may have rotted
+    if (ledger_next_batch(&rest, &(struct kbatch){0})) { // an earlier batch may have rotted
         *x->cursor = x->from;
     }
     rest = slice_skip(x->content, *x->cursor);
-    for (struct kbatch b; *x->cursor < x->to && next_batch(&rest, &b);) {
+    for (struct kbatch b; *x->cursor < x->to && ledger_next_batch(&rest, &b);) {
         *x->cursor = x->content.n - rest.n;
         if (*x->cursor > x->from) {
             take_written(d->ledger, log, &b, 1U << (d - d->ledger->disks));
@@ -157,10 +159,10 @@ struct look {
 static void take_copies(void *ctx, struct slice batches)
 {
     const struct look *x = ctx;
-    for (struct kbatch b; next_batch(&batches, &b);) {
+    for (struct kbatch b; ledger_next_batch(&batches, &b);) {
         struct kin in = kin_of(b.records);
         for (int32_t i = 0; i < b.count; i++) {
-            struct ledger_entry is = next_record(&in, &b);
+            struct ledger_entry is = ledger_next_record(&in, &b);
             struct ledger_entry *e = ledger_entry_find(x->log, is.offset, is.digest);
             if (e) {
                 e->copies.kept |= x->disk;
@@ -312,22 +314,6 @@ void ledger_on_unmount(struct ledger *l)
         ledger_look_at_log(l, log);
         for (size_t i = 0; i < log->n; i++) {
             log->v[i]->harm.unmounted = __builtin_popcount(ledger_whole_on(log->v[i]));
-        }
-    }
-}
-
-// The power cut that comes with the loss excuses nothing, because the store has to have a copy.
-void ledger_on_total_loss(struct ledger *l, bool (*is_backed_up)(const char *topic),
-                          int64_t until_ns)
-{
-    for (struct ledger_log *log = l->logs; log; log = log->next) {
-        for (size_t i = 0; i < log->n; i++) {
-            struct ledger_entry *e = log->v[i];
-            // An acknowledgement may still be on its way.
-            int64_t since_ns = e->is_marker || !e->promised_ns ? e->written_ns : e->promised_ns;
-            bool was_lost = since_ns < l->audit_ns && !e->is_served;
-            bool is_saved = is_backed_up(log->of.topic) && since_ns <= until_ns && !was_lost;
-            e->harm = (struct ledger_harm){.order = is_saved ? EXCUSE_NONE : EXCUSE_NO_BACKUP};
         }
     }
 }

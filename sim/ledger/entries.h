@@ -4,6 +4,7 @@
 // them.
 #pragma once
 
+#include "broker/wire/batch.h"
 #include "sim/ledger/ledger.h"
 
 // Sets of brokers are bits. The store is one more bit.
@@ -18,6 +19,7 @@ struct ledger_entry {
     int32_t size;            // of the batch that it ends; otherwise 0
     size_t batch, txn;       // their numbers at a client of this cluster; 0: none
     int64_t base, last;      // the offsets of its batch
+    int64_t producer_id;
     bool is_marker;
 
     int64_t written_ns; // for the first time
@@ -35,6 +37,8 @@ struct ledger_entry {
     bool is_served;       // in the last reading
     enum ledger_fate fate;
     bool is_released; // it has expired, or a later record has its key
+    bool is_saved;    // in the last restore point with its log that was looked at
+    bool is_undone;   // the cluster was restored to a point whose log has never had it
 
     // What has happened to it since an audit last read it.
     struct ledger_harm {
@@ -69,6 +73,7 @@ struct ledger_txn {
     struct slice transactional_id;
     int64_t begun_ns;
     bool commit_asked;
+    bool is_restored; // a restore point without gaps has decided its fate
     enum ledger_fate told;
 };
 
@@ -87,6 +92,8 @@ bool ledger_entry_offset(const struct ledger_entry *e, struct ledger_offset *o);
 bool ledger_offsets_share_key(struct ledger_offset a, struct ledger_offset b);
 
 // disks.c
+bool ledger_next_batch(struct slice *rest, struct kbatch *b); // false: there is no valid one
+struct ledger_entry ledger_next_record(struct kin *in, const struct kbatch *b);
 void ledger_look_at_log(struct ledger *l, struct ledger_log *log); // renews entry.copies
 struct ledger_log *ledger_log_at(struct ledger *l, int32_t broker, const char *folder); // or NULL
 unsigned ledger_whole_on(const struct ledger_entry *e);
@@ -97,7 +104,10 @@ enum excuse ledger_excuse_of(const struct ledger *l, const struct ledger_log *lo
 // Whether its loss can explain that of other records, or a wrong outcome of a transaction.
 bool ledger_loss_spreads(const struct ledger *l, const struct ledger_entry *e);
 
-// outcomes.c
+// outcomes.c. Before the next audit, only the faults and the elections tell of a loss.
+bool ledger_may_be_lost(const struct ledger *l, const struct ledger_log *log,
+                        const struct ledger_entry *e);
+bool ledger_may_have_lost(const struct ledger *l, const struct ledger_log *log);
 // Whether the coordinator of a transaction may have lost its state.
 bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t);
 void ledger_check_outcomes(struct ledger *l);

@@ -8,6 +8,7 @@
 //   the brokers' removals            --> removals.c --> no promised record goes
 //   a reading of every partition     --> audit.c    --> each promised record is served
 //   the same, and the groups' offsets --> outcomes.c --> transactions and offsets are right
+//   a restore point in the store     --> points.c   --> it has the promises, and is one cut
 //
 // A record is promised if it was acknowledged with acks=all, if a coordinator has acknowledged the
 // offset or the outcome that it holds, or if an audit has read it. docs/internals/ledger.md has the
@@ -15,6 +16,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "broker/wire/kmsg.h"
 #include "sim/world.h"
 
 enum {
@@ -100,9 +102,34 @@ void ledger_on_promotion(struct ledger *from, struct ledger *to, struct ledger_p
 void ledger_before_fault(struct ledger *l);
 void ledger_after_fault(struct ledger *l);
 void ledger_on_unmount(struct ledger *l); // of all disks, before they go away
-// All disks are lost. The backup of a topic must have what was promised until that time.
-void ledger_on_total_loss(struct ledger *l, bool (*is_backed_up)(const char *topic),
-                          int64_t until_ns);
+
+// ---- Restore points.
+
+struct ledger_saved_log {
+    struct ledger_partition of;
+    const struct backup_log *log;
+    int64_t end;
+    struct slice batches; // from log->floor on
+    bool is_whole;
+};
+
+struct ledger_point {
+    const char *name;
+    const struct ledger_saved_log *logs;
+    const struct ledger_offset *offsets;
+    size_t logs_n, offsets_n;
+    bool has_gaps;
+    bool has_cut;     // the result of its check
+    bool is_lossless; // the cluster has lost nothing so far, so no fault is an excuse
+};
+
+// False: a gap or a loss has left its transactions and offsets unjudged.
+bool ledger_check_point(struct ledger *l, const struct ledger_point *p);
+bool ledger_point_is_current(struct ledger *l, const struct ledger_point *p, struct buf *why);
+// All disks are lost, and the next audit expects this point. For some topics it also expects what
+// was promised until that time.
+void ledger_on_total_loss(struct ledger *l, const struct ledger_point *p,
+                          bool (*is_backed_up)(const char *topic), int64_t until_ns);
 
 // ---- Orders that allow a loss.
 

@@ -22,14 +22,18 @@ static bool has_state_of(const struct ledger_log *log, const struct ledger_txn *
     return false;
 }
 
-// Before the next audit, only the faults and the elections tell.
-static bool may_have_lost(const struct ledger *l, const struct ledger_log *log)
+bool ledger_may_be_lost(const struct ledger *l, const struct ledger_log *log,
+                        const struct ledger_entry *e)
+{
+    return e->harm.faults + e->harm.unmounted >= l->min_insync ||
+           (ledger_loss_spreads(l, e) && ledger_excuse_of(l, log, e));
+}
+
+bool ledger_may_have_lost(const struct ledger *l, const struct ledger_log *log)
 {
     bool may = log->has_lost;
     for (size_t i = 0; i < log->n && !may; i++) {
-        const struct ledger_entry *e = log->v[i];
-        may = e->harm.faults + e->harm.unmounted >= l->min_insync ||
-              (ledger_loss_spreads(l, e) && ledger_excuse_of(l, log, e));
+        may = ledger_may_be_lost(l, log, log->v[i]);
     }
     return may;
 }
@@ -38,7 +42,7 @@ bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t)
 {
     for (const struct ledger_log *log = l->logs; log; log = log->next) {
         if (ledger_log_is_of(log, TXNS_TOPIC) &&
-            (log->reading ? log->has_lost : may_have_lost(l, log)) && has_state_of(log, t)) {
+            (log->reading ? log->has_lost : ledger_may_have_lost(l, log)) && has_state_of(log, t)) {
             return true;
         }
     }
@@ -58,7 +62,7 @@ static enum excuse excuse_of_fate(const struct ledger *l, const struct ledger_lo
                                   const struct ledger_entry *e)
 {
     const struct ledger_txn *t = &l->txns[e->txn];
-    if (t->commit_asked && (log->has_lost || ledger_has_lost_state(l, t))) {
+    if (t->commit_asked && !t->is_restored && (log->has_lost || ledger_has_lost_state(l, t))) {
         return EXCUSE_LOST_COMMIT;
     }
     return log->was_reversed && e->fate == LEDGER_ABORTED ? EXCUSE_FAILOVER : EXCUSE_NONE;
