@@ -283,6 +283,14 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} is older than remote.log.backup.max.lag.ms allows"
           description: "A restore would lose more than `remote.log.backup.max.lag.ms`. `reeve kafka tier status` names the topics and brokers that are behind."
+      - alert: ReeveRestorePointsHaveGaps
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"restore_point_has_gaps"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restore points of {{ $labels.job }} are no consistent cut of the cluster"
+          description: "`reeve kafka status` names the partitions, transactions and brokers. Remove the cause of the gaps."
       - alert: ReevePartitionsWaitForBucket
         expr: |
           max by (job, instance) (reeve_broker_finding{kind=~"waits_for_bucket"}) > 0
@@ -301,7 +309,7 @@ groups:
           description: "If its command does not run any more, repeat it."
       - alert: ReeveBucketHasUnusedObjects
         expr: |
-          max by (job) (reeve_broker_finding{kind=~"unused_objects"}) > 0
+          max by (job) (reeve_broker_finding{kind=~"backup_has_lost_topics|unused_objects"}) > 0
         for: 1h
         labels: {severity: info}
         annotations:
