@@ -74,89 +74,12 @@ enum err karchive_get(const struct karchive *a, int32_t object, void **content, 
     return is_unknown ? other_e : e ? get_of_point(a, object, content, time_ms) : ERR_OK;
 }
 
-// ---- writing
-
-static bool note_any(void *found, const char *name, uint64_t size)
-{
-    (void)name;
-    (void)size;
-    *(bool *)found = true;
-    return false;
-}
-
-static enum err find_records(const struct karchive *a, const struct saved_topic *t, bool *found)
-{
-    char id[KID_TEXT + 1];
-    kid_fmt(t->id.bytes, id);
-    const char *pieces = arena_fmt(a->mem, "%s.reeve/partitions/%s/", a->prefix, id);
-    const char *segments = arena_fmt(a->mem, "%s%.*s-%s/", a->prefix, SLICE_ARG(t->name), id);
-    *found = false;
-    enum err e = kbucket_list(a->call, pieces, note_any, found);
-    return e || *found ? e : kbucket_list(a->call, segments, note_any, found);
-}
+// ---- listing
 
 static int compare_ids(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct kmsg_uuid));
 }
-
-static enum err keep_gone_topics(const struct karchive *a, const struct saved_cluster *before,
-                                 struct saved_cluster *now)
-{
-    size_t n = (size_t)now->topics_n;
-    struct kmsg_uuid *ids = arena_alloc(a->mem, (n + 1) * sizeof(*ids));
-    struct saved_topic *all =
-        kmsg_make(a->mem, &kmsg_saved_topic, now->topics_n + before->topics_n);
-    for (size_t i = 0; i < n; i++) {
-        all[i] = now->topics[i];
-        ids[i] = all[i].id;
-    }
-    now->topics = all;
-    qsort(ids, n, sizeof(*ids), compare_ids);
-    enum err e = ERR_OK;
-    for (int32_t i = 0; i < before->topics_n && !e; i++) {
-        struct saved_topic t = before->topics[i];
-        if (t.has_records && !bsearch(&t.id, ids, n, sizeof(*ids), compare_ids)) {
-            e = find_records(a, &t, &t.is_gone);
-            all[now->topics_n] = t;
-            now->topics_n += t.is_gone;
-        }
-    }
-    return e;
-}
-
-static enum err put(const struct karchive *a, int32_t object, struct slice bytes)
-{
-    const char *name = name_of(a, object);
-    if (bytes.n > KSAVED_BYTES_MAX) {
-        snprintf(a->call->why, sizeof(a->call->why), "%s would have more than %d bytes", name,
-                 KSAVED_BYTES_MAX);
-        return ERR_LIMIT;
-    }
-    return kbucket_put(a->call, name, bytes);
-}
-
-enum err karchive_put(const struct karchive *a, int32_t object, struct slice bytes)
-{
-    int64_t time_ms, before_ms;
-    void *before = NULL;
-    enum err e = object == KSAVED_CLUSTER ? karchive_get(a, object, &before, &before_ms) : ERR_OK;
-    if (e && e != ERR_NOTFOUND && e != ERR_CORRUPT) {
-        return e;
-    }
-    struct saved_cluster *now = before ? ksaved_decode(bytes, object, a->mem, &time_ms) : NULL;
-    if (!now) {
-        return put(a, object, bytes);
-    }
-    struct buf merged = {0};
-    e = keep_gone_topics(a, before, now);
-    ksaved_encode(&merged, object, time_ms, now);
-    e = e ? e : put(a, object, buf_slice(&merged));
-    buf_fini(&merged);
-    return e;
-}
-
-// ---- listing
 
 struct listing {
     size_t skip; // the bytes of a name before its generation

@@ -24,8 +24,5 @@ struct karchive {
 // *content becomes the object's struct.
 must_check enum err karchive_get(const struct karchive *a, int32_t object, void **content,
                                  int64_t *time_ms);
-// Writes an encoded object. A saved_cluster keeps the topics of its predecessor for as long as the
-// bucket has their records, because controllers that were restored from a backup may lack them.
-must_check enum err karchive_put(const struct karchive *a, int32_t object, struct slice bytes);
 // Fills to->generations. It does not use a->generation.
 must_check enum err karchive_list(const struct karchive *a, struct restore_cluster_response *to);

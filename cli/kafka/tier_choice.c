@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
+#include "base/slice_text.h"
 #include "cli/kafka/tier_restore.h"
 
 static bool is_same(const struct kmsg_uuid *a, const struct kmsg_uuid *b)
@@ -389,6 +390,20 @@ static int choose_topics(struct krestore *r)
 
 // ---- what the operator has to know
 
+// A sentence about the partitions of one topic names it behind these words (broker/backup/draft.c).
+static bool concerns(const struct krestore *r, const char *gap)
+{
+    static const char words[] = " of the partitions of ";
+    const char *at = strstr(gap, words);
+    struct slice rest = slice_str(at ? at + strlen(words) : ""), name = slice_cut(&rest, ' ');
+    for (int32_t i = 0; at && i < r->topics_n; i++) {
+        if (slice_eq(r->topics[i].saved->name, name)) {
+            return true;
+        }
+    }
+    return !at;
+}
+
 static void tell(struct krestore *r)
 {
     struct kshell *k = r->k;
@@ -408,10 +423,10 @@ static void tell(struct krestore *r)
         out_note(&k->out, "WARNING: no point is complete. %s", kshell_text(k, c->flaw));
     }
     for (int32_t i = 0; i < c->gaps_n; i++) {
-        krestore_add(r, &r->gaps, "%s", kshell_text(k, c->gaps[i]));
-    }
-    if (c->gap_count > c->gaps_n) {
-        krestore_add(r, &r->gaps, "%d more", c->gap_count - c->gaps_n);
+        const char *gap = kshell_text(k, c->gaps[i]);
+        if (concerns(r, gap)) {
+            krestore_add(r, &r->gaps, "%s", gap);
+        }
     }
     if (r->gaps.n) {
         out_note(&k->out, "the point has gaps, so transactions and offsets may not fit; %s%s",

@@ -91,15 +91,25 @@ static bool would_be_heard(const struct kmetadata *meta, const struct kcluster_p
     return would;
 }
 
+// A restore to an earlier time leaves later segments in the bucket, and a new follower may have gone
+// on behind one of them. Only a restore or an adoption skips so many epochs (cluster/zk/adopt.c).
+static bool has_only_former_segments(const struct kreplica *p, int32_t last_epoch)
+{
+    enum { EPOCHS_NEAR = 5000 };
+    return p->log.state.local_start == p->log.state.end && p->core.epoch - EPOCHS_NEAR > last_epoch;
+}
+
 static struct kfollow_standing observe_standing(const struct kreplica *p, int32_t diverging_epoch)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
     struct plog_epoch ours = plog_epochs_end(&p->epochs, diverging_epoch, p->core.log.end);
+    int32_t last_epoch = plog_epochs_at(&p->epochs, p->core.log.end - 1);
     return (struct kfollow_standing){
         .ours = {ours.epoch, ours.start},
-        .last_epoch = plog_epochs_at(&p->epochs, p->core.log.end - 1),
+        .last_epoch = last_epoch,
         .lossy_epoch = krules_of(p->rm->meta)->marks_lossy_epochs ? state->lossy_epoch : 0,
-        .is_refuted = p->claim.state == KCLAIM_REFUTED && p->claim.epoch == p->core.epoch,
+        .is_refuted = (p->claim.state == KCLAIM_REFUTED && p->claim.epoch == p->core.epoch) ||
+                      has_only_former_segments(p, last_epoch),
         .is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING,
         .allows_unclean = p->topic->conf.unclean_election,
         .is_relied_on = kcluster_relies_on(state, p->rm->self),
