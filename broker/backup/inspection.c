@@ -10,6 +10,7 @@
 #include "broker/backup/inspect.h"
 #include "broker/config/remote.h"
 #include "broker/replication/remote/inventory.h"
+#include "broker/wire/kid.h"
 
 enum {
     LISTED_MAX = 100,
@@ -116,6 +117,27 @@ static enum err run(struct ktransfer *t)
 
 // ---- on the loop
 
+// The points keep the records of a topic that the cluster has lost or has not restored.
+static void find_gone(struct kinspection *op, const struct backup_point *p)
+{
+    for (int32_t i = 0; i < p->topics_n; i++) {
+        const struct backup_topic *t = &p->topics[i];
+        if (!kchoice_is_gone(t) || ktopics_get_id(&op->remote->meta->topics, &t->id)) {
+            continue;
+        }
+        char id[KID_TEXT + 1];
+        int64_t bytes = 0;
+        kid_fmt(t->id.bytes, id);
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            bytes += kpoint_chain_bytes(&t->partitions[k].saved);
+        }
+        kinspection_add_stray(op,
+                              arena_fmt(op->mem, "%s" KPOINT_PACKS " (topic %.*s, id %s)",
+                                        op->prefix, SLICE_ARG(t->name), id),
+                              bytes);
+    }
+}
+
 static void on_run(struct ktransfer *t)
 {
     struct kinspection *op = (struct kinspection *)t;
@@ -128,6 +150,9 @@ static void on_run(struct ktransfer *t)
             !(held && held->last_round >= 0)) {
             kinspection_add_stray(op, f->path, f->bytes);
         }
+    }
+    if (!t->err && kinspection_point(op)) {
+        find_gone(op, kinspection_point(op));
     }
     kinventory_fini(&w->inventory);
     kshelf_return(&op->loan);

@@ -91,8 +91,8 @@ static bool would_be_heard(const struct kmetadata *meta, const struct kcluster_p
     return would;
 }
 
-// A restore to an earlier time leaves later segments in the bucket, and a new follower may have gone
-// on behind one of them. Only a restore or an adoption skips so many epochs (cluster/zk/adopt.c).
+// A restore to an earlier time leaves later segments in the bucket, and a new follower may have
+// gone on behind one. Only a restore or an adoption skips so many epochs (cluster/zk/adopt.c).
 static bool has_only_former_segments(const struct kreplica *p, int32_t last_epoch)
 {
     enum { EPOCHS_NEAR = 5000 };
