@@ -154,17 +154,24 @@ static void put_topics(struct kdraft *d)
 
 // ---- coordinators
 
-static const struct backup_coordinator *find_coordinator(const struct backup_round_response *a,
+// The response to that step with the latest epoch, unless the metadata have a later one.
+static const struct backup_coordinator *find_coordinator(const struct kdraft *d,
+                                                         enum kround_step step,
                                                          const struct kdraft_topic *t,
                                                          int32_t partition)
 {
-    for (int32_t i = 0; a && i < a->coordinators_n; i++) {
-        const struct backup_coordinator *c = &a->coordinators[i];
-        if (c->partition == partition && c->leader_epoch >= t->leader_epochs[partition]) {
-            return c;
+    const struct backup_coordinator *best = NULL;
+    for (const struct kdraft_broker *b = d->brokers; b < d->brokers + d->brokers_n; b++) {
+        const struct backup_round_response *a = b->responses[step];
+        for (int32_t i = 0; a && i < a->coordinators_n; i++) {
+            const struct backup_coordinator *c = &a->coordinators[i];
+            if (c->partition == partition &&
+                c->leader_epoch >= (best ? best->leader_epoch : t->leader_epochs[partition])) {
+                best = c;
+            }
         }
     }
-    return NULL;
+    return best;
 }
 
 static void put_groups(struct kdraft *d)
@@ -176,13 +183,9 @@ static void put_groups(struct kdraft *d)
     p->groups_n = d->groups.partitions_n;
     p->groups = make_array(d, p->groups_n, sizeof(*p->groups));
     for (int32_t i = 0; i < p->groups_n; i++) {
-        const void *content = NULL;
-        for (int32_t k = 0; k < d->brokers_n && !content; k++) {
-            int64_t time_ms;
-            const struct backup_coordinator *c =
-                find_coordinator(d->brokers[k].responses[KROUND_GROUPS], &d->groups, i);
-            content = c ? ksaved_decode(c->groups, i, d->mem, &time_ms) : NULL;
-        }
+        int64_t time_ms;
+        const struct backup_coordinator *c = find_coordinator(d, KROUND_GROUPS, &d->groups, i);
+        const void *content = c ? ksaved_decode(c->groups, i, d->mem, &time_ms) : NULL;
         p->groups[i] = content     ? encode_saved(d, i, content)
                        : continues ? last->groups[i]
                                    : SLICE_LIT("");
@@ -197,12 +200,10 @@ static void check_transactions(struct kdraft *d)
 {
     int32_t missing = 0;
     for (int32_t i = 0; i < d->transactions.partitions_n; i++) {
-        bool has_held = false;
-        for (const struct kdraft_broker *b = d->brokers; b < d->brokers + d->brokers_n; b++) {
-            has_held |= find_coordinator(b->responses[KROUND_HOLD], &d->transactions, i) &&
-                        find_coordinator(b->responses[KROUND_RELEASE], &d->transactions, i);
-        }
-        missing += !has_held;
+        const struct kdraft_topic *t = &d->transactions;
+        const struct backup_coordinator *before = find_coordinator(d, KROUND_HOLD, t, i);
+        const struct backup_coordinator *after = find_coordinator(d, KROUND_RELEASE, t, i);
+        missing += !before || !after || before->leader_epoch != after->leader_epoch;
     }
     add_gap(d, missing,
             "the coordinators of %d partitions of " KTXNS_TOPIC

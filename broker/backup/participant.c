@@ -92,10 +92,34 @@ static void leave(void *participant)
     }
     kloop_cancel(m->replicas->loop, &m->expiry);
     m->is_joined = m->has_cut = false;
-    m->ended = m->replicas->env->now;
     if (m->call) {
         kparticipant_cancel(m, m->call);
     }
+}
+
+static int64_t later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+int64_t kparticipant_position(struct kparticipant *m)
+{
+    const struct kmetadata *meta = m->replicas->meta;
+    if (m->position_version == meta->version || !meta->ready) {
+        return m->position;
+    }
+    m->position_version = meta->version;
+    for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
+        m->position = later(m->position, meta->brokers->brokers[i].epoch);
+    }
+    for (size_t i = 0; i < meta->topics.table.n; i++) {
+        const struct kcluster_topic *t = meta->topics.by_name[i]->image;
+        m->position = later(m->position, t->created);
+        for (int32_t k = 0; k < t->partitions_n; k++) {
+            m->position = later(m->position, t->partitions[k].written);
+        }
+    }
+    return m->position;
 }
 
 struct ids {
@@ -136,6 +160,8 @@ static bool join(struct kparticipant *m, struct kparticipant_call *c)
     mem_free(deleted.v);
     out->round = m->round;
     out->is_stopping = m->wants_round;
+    out->is_cut_off = m->replicas->loop->health.is_cut_off;
+    out->position = kparticipant_position(m);
     return false;
 }
 
@@ -401,7 +427,12 @@ static bool end_attempt(struct kparticipant *m, struct kparticipant_call *c)
     if (q->is_saved && q->holds) {
         kholds_set(&remote_of(m)->holds, q->holds, q->holds_n, m->joined);
     }
-    m->round = q->is_saved ? q->round : m->round;
+    if (q->is_saved) {
+        m->round = q->round;
+        m->success.leader = m->leader;
+        m->success.began = m->joined;
+        m->success.ended = m->replicas->env->now;
+    }
     if (q->is_saved || q->trouble.n) {
         kparticipant_set_trouble(m, q->trouble);
         m->wants_round &= !m->is_last;
@@ -477,7 +508,7 @@ void kparticipant_want_round(struct kparticipant *m, bool is_final)
 void kparticipant_init(struct kparticipant *m)
 {
     const struct env *env = m->replicas->env;
-    m->leader = -1;
+    m->leader = m->success.leader = -1;
     m->round = -1;
     m->saved = m->asked = env->now;
     m->pack_bytes = KPACKER_BYTES_MAX;

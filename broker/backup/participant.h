@@ -10,8 +10,9 @@
 
 // The leader sends each step to all brokers, and waits for all before the next one.
 enum kround_step {
-    // Returns the `round` of the newest point that this broker knows, `deleted_topics`, and whether
-    // it `is_stopping`. CONCURRENT_TRANSACTIONS: it takes part in another attempt.
+    // Returns the `round` of the newest point that this broker knows, `deleted_topics`, whether it
+    // `is_stopping`, whether it `is_cut_off` from the controllers, and the `position` of its
+    // metadata. CONCURRENT_TRANSACTIONS: it takes part in another attempt.
     KROUND_JOIN,
     // No commit is decided from now on, for `limit_ms` at most. Waits for the markers of earlier
     // ones, and returns the `open_commits` that remain, and the `coordinators` of transactions.
@@ -44,18 +45,22 @@ struct kparticipant {
     struct kreplicas *replicas;
     struct kcoordinators *coordinators;
 
-    int32_t leader;     // of the present or the last attempt; -1: there was none
-    struct mono joined; // that attempt
-    struct mono ended;  // the last one
-    struct mono asked;  // a leader has last sent a step, also one that was refused
-    struct mono saved;  // the newest point has all that was committed before this time
-    int64_t round;      // of that point; -1: not known
-    bool wants_round;   // the broker stops, and waits for an attempt that begins after that
+    int32_t leader; // of the present or the last attempt; -1: there was none
+    struct {
+        int32_t leader; // -1: there was none
+        struct mono began, ended;
+    } success;         // the last attempt that has saved its cut
+    struct mono asked; // a leader has last sent a step, also one that was refused
+    struct mono saved; // the newest point has all that was committed before this time
+    int64_t round;     // of that point; -1: not known
+    bool wants_round;  // the broker stops, and waits for an attempt that begins after that
 
     // Private.
     bool is_joined, is_last, holds, has_cut;
     int64_t attempt;
-    struct mono cut;
+    struct mono joined, cut;
+    int64_t position;
+    uint64_t position_version;        // of the metadata
     struct ktimer expiry, hold, step; // of the attempt, the hold, and the call that waits
     struct kparticipant_call *call;
     struct kparticipant_groups *groups; // that wait for share coordinators
@@ -75,6 +80,8 @@ bool kparticipant_is_busy(
     const struct kparticipant *m); // with an attempt whose leader may still run
 bool kparticipant_backs_up(
     const struct kparticipant *m); // the backup is on, and the prefix is this cluster's
+// The latest position (base/update.h) that this broker has seen in its metadata.
+int64_t kparticipant_position(struct kparticipant *m);
 void kparticipant_want_round(struct kparticipant *m, bool is_final);
 void kparticipant_set_trouble(struct kparticipant *m, struct slice why); // empty: there is none
 

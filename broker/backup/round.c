@@ -321,8 +321,21 @@ static void take_metadata(struct kround *r)
     }
 }
 
-// A broker that is cut off may have old metadata. The others know better, if they are running.
+// Whether another broker has newer metadata, and so should lead. One that is cut off from the
+// controllers may lack any change.
 static bool is_outdated(const struct kround *r)
+{
+    bool is_cut_off = remote_of(r)->loop->health.is_cut_off, is = false;
+    int64_t position = kparticipant_position(r->rounds->participant);
+    for (int32_t i = 1; i < r->draft.brokers_n; i++) {
+        const struct backup_round_response *a = r->draft.brokers[i].responses[KROUND_JOIN];
+        is |= a && (a->is_cut_off != is_cut_off ? is_cut_off : a->position > position);
+    }
+    return is;
+}
+
+// The brokers that it does not reach may go on without it.
+static bool is_isolated(const struct kround *r)
 {
     bool lacks_brokers = false;
     for (int32_t i = 0; i < r->draft.brokers_n; i++) {
@@ -337,6 +350,10 @@ static void on_released(struct ktask *t)
     struct kround *r = (struct kround *)t;
     (void)take_responses(r);
     if (is_outdated(r)) {
+        end(r, KROUND_HAS_RIVAL);
+        return;
+    }
+    if (is_isolated(r)) {
         fail(r, "This broker reaches neither the controllers nor all other brokers");
         return;
     }

@@ -9,7 +9,7 @@
 enum kround_outcome {
     KROUND_SAVED,     // the newest point has the cut, whether or not one was written for it
     KROUND_HAS_GAPS,  // an attempt in a moment may have fewer
-    KROUND_HAS_RIVAL, // another broker leads a round
+    KROUND_HAS_RIVAL, // another broker leads a round, or should do so
     KROUND_FAILED
 };
 

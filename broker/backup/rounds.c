@@ -148,7 +148,7 @@ static void on_round(struct kround *round)
     bool has_trouble = round->outcome == KROUND_FAILED || round->has_trouble;
     int64_t ms = least((int64_t)RETRY_MS << least(all->failures + all->retries, 16),
                        krounds_interval_ms(all));
-    all->failures = has_trouble ? all->failures + 1 : 0;
+    all->failures = has_trouble || round->outcome == KROUND_HAS_RIVAL ? all->failures + 1 : 0;
     all->retries = round->outcome == KROUND_SAVED ? 0 : all->retries;
     all->retries += round->outcome == KROUND_HAS_GAPS;
     all->is_urgent = round->outcome != KROUND_SAVED || has_trouble || round->has_more;
@@ -158,10 +158,8 @@ static void on_round(struct kround *round)
     if (round->outcome == KROUND_SAVED) {
         take_draft(all, &round->draft);
     }
-    if (round->outcome == KROUND_HAS_RIVAL) {
-        all->is_urgent = all->participant->leader == r->meta->self.id;
-    } else if (all->newest.is_loaded && all->newest.bytes.n && r->loop->phase == KPHASE_RUNNING &&
-               !all->participant->wants_round) {
+    if (round->outcome != KROUND_HAS_RIVAL && all->newest.is_loaded && all->newest.bytes.n &&
+        r->loop->phase == KPHASE_RUNNING && !all->participant->wants_round) {
         begin_expiry(all);
     }
     kround_free(&all->round);
@@ -183,14 +181,15 @@ static struct mono find_due(const struct krounds *all)
     const struct kparticipant *m = all->participant;
     const struct kmetadata *meta = all->remote->meta;
     int64_t interval_ms = krounds_interval_ms(all), rank = rank_of(meta);
-    if (m->wants_round || (all->is_urgent && m->leader == meta->self.id)) {
+    int32_t last = m->success.leader;
+    if (m->wants_round || (all->is_urgent && last == meta->self.id)) {
         return all->not_before;
     }
-    struct mono due = m->leader < 0 ? m->saved : mono_add_ms(m->joined, interval_ms);
-    if (m->leader != meta->self.id) {
-        int64_t grace_ms = m->leader < 0 ? GRACE_MS_MIN : most(interval_ms / 8, GRACE_MS_MIN);
-        due = mono_add_ms(due.ns > m->ended.ns ? due : m->ended,
-                          (least(rank, RANKS_MAX) - (m->leader < 0)) * grace_ms + rank * RETRY_MS);
+    struct mono due = last < 0 ? m->saved : mono_add_ms(m->success.began, interval_ms);
+    if (last != meta->self.id) {
+        int64_t grace_ms = last < 0 ? GRACE_MS_MIN : most(interval_ms / 8, GRACE_MS_MIN);
+        due = mono_add_ms(due.ns > m->success.ended.ns ? due : m->success.ended,
+                          (least(rank, RANKS_MAX) - (last < 0)) * grace_ms + rank * RETRY_MS);
     }
     return due.ns > all->not_before.ns ? due : all->not_before;
 }
@@ -209,6 +208,7 @@ static void on_timer(void *rounds)
     if (!backs_up ||
         all->participant->leader != r->meta->self.id) { // another broker may write points
         all->newest.is_loaded = false;
+        all->retries = 0;
         all->survey = (struct kdraft_survey){0};
         all->next_expiry = backs_up ? r->env->now : all->next_expiry;
         *all->gaps = *all->gone = 0;
