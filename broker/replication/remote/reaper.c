@@ -369,17 +369,21 @@ static bool has_topic(const struct kremote *r, const struct kreaping *x)
     return t && !t->image->deleting;
 }
 
+static bool is_in_use(const struct kremote *r, const struct kreaping *x)
+{
+    return has_topic(r, x) || kholds_have_topic(r, x->of.topic_id, x->learned);
+}
+
 static bool may_sweep(struct kremote *r, const struct kreaping *x)
 {
-    return knows_topics(r) && !has_topic(r, x) &&
+    return knows_topics(r) && !is_in_use(r, x) &&
            (x->is_purged || x->kept_until_ms <= r->env->wall.ms) && kowner_permits(r);
 }
 
 // Otherwise the record would delete the objects if restored metadata lacked the topic.
 static bool must_revoke(const struct kremote *r, const struct kreaping *x)
 {
-    return x->kept_until_ms >= 0 && knows_topics(r) && has_topic(r, x) &&
-           mono_diff_ms(r->env->now, x->learned) >= REVOKE_MS;
+    return knows_topics(r) && has_topic(r, x) && mono_diff_ms(r->env->now, x->learned) >= REVOKE_MS;
 }
 
 static void on_probed(void *reaping, const struct kcluster_update *result)
@@ -413,7 +417,7 @@ static bool is_admitted(const struct kremote *r, const struct kreaping *x)
                                .now_ms = x->confirmed_ms,
                                .bound = end_of_period(r, x)};
     struct kremoval_facts objects = {
-        .led_epoch = -1, .end = INT64_MAX, .is_in_use = has_topic(r, x)};
+        .led_epoch = -1, .end = INT64_MAX, .is_in_use = is_in_use(r, x)};
     memcpy(removal.topic_id, x->key_bytes, KTIER_ID); // as the deletion was recorded
     memcpy(objects.topic_id, x->of.topic_id, KTIER_ID);
     return kremoval_admit_objects(&r->env->log, x->of.topic, x->of.index, &removal, &objects);

@@ -9,7 +9,8 @@
 // Our controllers keep the evidence of a deletion as a removal, until the broker has recorded it.
 //
 // The record says until when the topic may be undeleted, and the objects stay that long. An
-// undelete revokes the record, and a purge records that the removal has started.
+// undelete revokes the record, and a purge records that the removal has started. In any case the
+// objects stay while a restore point may have the topic (holds.h).
 #pragma once
 
 #include "broker/base/names.h"

@@ -382,6 +382,7 @@ void kreplica_tier_stop(struct kreplica *p)
     ktier_duty_set_trouble(&t->copy, NULL);
     ktier_duty_set_trouble(&t->deletion, NULL);
     t->epoch = -1;
+    t->untiered_at = (struct mono){0};
     t->bases_skipped = 0;
     t->based_at = 0;
     for (enum ktier_queue queue = 0; queue < KTIER_QUEUES; queue++) {

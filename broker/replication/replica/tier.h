@@ -43,6 +43,8 @@ struct kreplica_tier {
     uint64_t checked_round; // log.wanted_round when the list was last searched for holes
     struct ktier_duty copy, deletion;
     bool deletes_all; // the deletion in flight may take the copies of local segments
+    // Since tiering is off: when that was first seen, and a later round of the backup. Or zero.
+    struct mono untiered_at, untiered_saved;
     uint8_t copy_id[KTIER_ID];
     int64_t damaged_base; // of a segment that a copy has found damaged, or -1
 

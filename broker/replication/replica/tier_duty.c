@@ -97,6 +97,25 @@ static struct kremote_change options_of(struct kreplica_tier *t,
                                    .owner = t};
 }
 
+// The holds change without an event, so a segment goes in the first periodic pass after its hold.
+// They only follow the start of the log. But if tiering is off, new points need no segment at all.
+static int64_t held_from(struct kreplica_tier *t)
+{
+    const struct kreplica *p = t->replica;
+    const struct kremote *remote = p->rm->remote;
+    struct mono as_of = remote->holds.as_of;
+    if (p->topic->conf.remote || !t->untiered_at.ns || p->backup.is_behind) {
+        t->untiered_at = p->topic->conf.remote ? (struct mono){0} : p->rm->env->now;
+        t->untiered_saved = (struct mono){0};
+    } else if (!t->untiered_saved.ns) {
+        t->untiered_saved = as_of.ns > t->untiered_at.ns ? as_of : t->untiered_saved;
+    } else if (mono_diff_ms(as_of, t->untiered_saved) >
+               2 * remote->set->remote_backup_retention_ms) {
+        return INT64_MAX;
+    }
+    return kholds_start(remote, p->topic->image->id, p->index, kreplica_has_backup(p));
+}
+
 // Keeps the segments that the judge lets go, and returns their number.
 static size_t admit(const struct kreplica *p, const struct ktier_replica *r,
                     const struct ktier_waste *w, const struct ktier_segment **found, size_t n)
@@ -111,19 +130,20 @@ static size_t admit(const struct kreplica *p, const struct ktier_replica *r,
         struct kremoval_facts f = {.led_epoch = known > listed ? known : listed,
                                    .start = s->start,
                                    .end = s->end,
+                                   .is_in_use = s->end > w->held_from,
                                    .is_untiered =
                                        !p->topic->conf.remote && p->topic->conf.remote_delete};
         memcpy(f.topic_id, log->of.topic_id, KTIER_ID);
         x.bound = w->deleted_end;
         x.epoch = s->leader_epoch;
-        if (s->end > w->deleted_end && w->is_all) {
+        bool is_needed = s->end > w->deleted_end || f.is_in_use;
+        if (is_needed && w->is_all && !f.is_in_use) {
             x.reason = KREMOVAL_SEGMENT_UNTIERED;
-        } else if (s->end > w->deleted_end && s->state == KTIER_DELETING) {
+        } else if (is_needed && s->state == KTIER_DELETING) {
             x.reason = KREMOVAL_SEGMENT_RESUMED;
-        } else if (s->end > w->deleted_end) {
-            int64_t from = s->start > w->deleted_end ? s->start : w->deleted_end;
+        } else if (is_needed) {
             x.reason = KREMOVAL_SEGMENT_UNFINISHED;
-            x.bound = ktier_list_copied_end(r->list, r->epochs, from, r->high_watermark);
+            x.bound = ktier_replaced_end(r, w, s);
         }
         if (kremoval_admit_objects(&p->rm->env->log, log->of.topic, p->index, &x, &f)) {
             found[admitted++] = s;
@@ -141,6 +161,7 @@ void ktier_duty_begin_deletion(struct kreplica_tier *t)
     bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
     int64_t start = common_start(p);
     struct ktier_waste waste = {.deleted_end = start,
+                                .held_from = held_from(t),
                                 .is_all = is_off && start >= r.local_start,
                                 .kept = t->copy.change ? t->copy_id : NULL};
     if (start < r.start && r.list->n) {

@@ -182,13 +182,13 @@ static bool was_ordered(const struct kremoval *r, const struct kremoval_facts *f
 
 static bool is_below_starts(const struct kremoval *r, const struct kremoval_facts *f)
 {
-    return f->end <= r->bound;
+    return f->end <= r->bound && !f->is_in_use;
 }
 
 // `bound` is the start of all in-sync replicas, and `offset` the leader's local start.
 static bool is_unneeded(const struct kremoval *r, const struct kremoval_facts *f)
 {
-    return f->is_untiered && r->bound >= r->offset;
+    return f->is_untiered && r->bound >= r->offset && !f->is_in_use;
 }
 
 static bool was_decided(const struct kremoval *r, const struct kremoval_facts *f)

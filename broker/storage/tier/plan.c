@@ -142,24 +142,32 @@ int64_t ktier_find_hole(const struct ktier_replica *r)
 
 // ---- deletion
 
+int64_t ktier_replaced_end(const struct ktier_replica *r, const struct ktier_waste *w,
+                           const struct ktier_segment *s)
+{
+    int64_t needed = w->deleted_end < w->held_from ? w->deleted_end : w->held_from;
+    return ktier_list_copied_end(r->list, r->epochs, s->start > needed ? s->start : needed,
+                                 r->high_watermark);
+}
+
 // The record that ends a copy may be on its way, or lost in an unclean election. So such a segment
 // goes only when others have its records. For one of a lost history they have only the offsets.
 size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste *w,
                         const struct ktier_segment **found, size_t max)
 {
     const struct ktier_list *l = r->list;
+    int64_t unused_end = w->is_all || w->held_from < w->deleted_end ? w->held_from : w->deleted_end;
     size_t n = 0;
     for (const struct ktier_segment *s = l->v; s < l->v + l->n && n < max; s++) {
-        if (!w->is_all && !l->unready && s->start >= w->deleted_end) {
+        if (!l->unready && s->start >= unused_end) {
             break;
         }
         if (w->kept && memcmp(s->id, w->kept, KTIER_ID) == 0) {
             continue;
         }
-        int64_t from = s->start > w->deleted_end ? s->start : w->deleted_end;
-        if (w->is_all || s->state == KTIER_DELETING || s->end <= w->deleted_end ||
+        if (s->state == KTIER_DELETING || s->end <= unused_end ||
             (s->state == KTIER_COPYING && ktier_segment_valid_end(s, r->epochs) == s->end &&
-             ktier_list_copied_end(l, r->epochs, from, r->high_watermark) >= s->end)) {
+             ktier_replaced_end(r, w, s) >= s->end)) {
             found[n++] = s;
         }
     }

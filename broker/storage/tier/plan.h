@@ -56,10 +56,14 @@ int64_t ktier_max_time(const struct ktier_replica *r); // of those segments; -1:
 
 struct ktier_waste {
     int64_t deleted_end; // all in-sync replicas begin here or later
+    int64_t held_from;   // restore points may need the segments that end above it
     bool is_all;         // tiering is off, and no in-sync replica needs the bucket
     const uint8_t *kept; // the id of the copy in progress, or NULL
 };
 
+// The offset up to which other segments have those records of this one that anybody may need.
+int64_t ktier_replaced_end(const struct ktier_replica *r, const struct ktier_waste *w,
+                           const struct ktier_segment *s);
 // Finds up to `max` segments whose objects can be deleted, and returns their number.
 size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste *w,
                         const struct ktier_segment **found, size_t max);

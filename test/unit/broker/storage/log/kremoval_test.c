@@ -22,6 +22,7 @@ enum sample {
     UNCLEAN,
     TIERED,
     UNTIERED,
+    UNUSED, // the same, and no restore point needs it
     EMPTY,
     KEEPS_ALL,
     CRASHED,
@@ -37,7 +38,7 @@ enum sample {
 // The offsets 10 to 29 are there, those below 20 are committed, and the last one is of epoch 3.
 static struct kremoval_facts facts_of(enum sample kind)
 {
-    bool is_remote = kind == TIERED || kind == UNTIERED;
+    bool is_remote = kind == TIERED || kind == UNTIERED || kind == UNUSED;
     return (struct kremoval_facts){.topic_id = {1},
                                    .synced_end = kind == UNSYNCED ? 15 : 25,
                                    .open_txn = kind == IN_TXN ? 15 : -1,
@@ -57,11 +58,11 @@ static struct kremoval_facts facts_of(enum sample kind)
                                    .retention_ms = kind == KEEPS_ALL ? -1 : 1000,
                                    .retention_bytes = kind == KEEPS_ALL ? -1 : 100,
                                    .is_tiered = kind == TIERED,
-                                   .is_untiered = kind == UNTIERED,
+                                   .is_untiered = kind == UNTIERED || kind == UNUSED,
                                    .allows_unclean = kind == UNCLEAN,
                                    .is_open = kind != CLOSED,
                                    .is_aside = kind == ASIDE,
-                                   .is_in_use = kind != CLOSED,
+                                   .is_in_use = kind != CLOSED && kind != UNUSED,
                                    .saved_start = 40,
                                    .unsynced_from = kind == CRASHED ? 25 : -1,
                                    .is_torn = kind == TORN};
@@ -187,11 +188,13 @@ static const struct {
     CASE(REASSIGNED, PLAIN, DELETE, .lossy = 4, .epoch = 4),
     CASE(REASSIGNED, EMPTY, DELETE, .lossy = 4),
     CASE(RESTORE_CANCELLED, PLAIN, DELETE, .topic_id = {1}),
-    CASE(SEGMENT_EXPIRED, PLAIN, DELETE, .bound = 30),
-    CASE(SEGMENT_EXPIRED, PLAIN, REFUSE, .bound = 29),
-    CASE(SEGMENT_UNTIERED, UNTIERED, DELETE, .offset = 15, .bound = 15),
-    CASE(SEGMENT_UNTIERED, UNTIERED, REFUSE, .offset = 15, .bound = 14),
-    CASE(SEGMENT_UNTIERED, TIERED, REFUSE, .offset = 15, .bound = 15),
+    CASE(SEGMENT_EXPIRED, UNUSED, DELETE, .bound = 30),
+    CASE(SEGMENT_EXPIRED, UNUSED, REFUSE, .bound = 29),
+    CASE(SEGMENT_EXPIRED, PLAIN, REFUSE, .bound = 30),
+    CASE(SEGMENT_UNTIERED, UNUSED, DELETE, .offset = 15, .bound = 15),
+    CASE(SEGMENT_UNTIERED, UNUSED, REFUSE, .offset = 15, .bound = 14),
+    CASE(SEGMENT_UNTIERED, UNTIERED, REFUSE, .offset = 15, .bound = 15),
+    CASE(SEGMENT_UNTIERED, CLOSED, REFUSE, .offset = 15, .bound = 15),
     CASE(SEGMENT_UNFINISHED, PLAIN, DELETE, .bound = 30),
     CASE(SEGMENT_UNFINISHED, PLAIN, REFUSE, .bound = 29),
     CASE(SEGMENT_RESUMED, PLAIN, DELETE, .epoch = 5),

@@ -18,6 +18,8 @@ struct rig {
     struct plog_epochs epochs;
     struct ktier_replica replica;
     uint32_t ids;
+    int64_t held_from;
+    bool is_untiered;
     bool is_kafka; // its records lack the writer's epoch
 };
 
@@ -27,7 +29,8 @@ static void begin(struct rig *r, int64_t local_start)
                                   .epochs = &r->epochs,
                                   .local_start = local_start,
                                   .high_watermark = INT64_MAX,
-                                  .now_ms = 1000}};
+                                  .now_ms = 1000},
+                      .held_from = INT64_MAX};
     ktier_list_init(&r->list);
     plog_epochs_assign(&r->epochs, 0, 0);
 }
@@ -77,8 +80,9 @@ static int64_t expire(const struct rig *r, int64_t bytes, int64_t ms)
 static void assert_waste(const struct rig *r, int64_t deleted_end, uint32_t ids)
 {
     const struct ktier_segment *found[8];
-    size_t n =
-        ktier_find_waste(&r->replica, &(struct ktier_waste){.deleted_end = deleted_end}, found, 8);
+    struct ktier_waste w = {
+        .deleted_end = deleted_end, .held_from = r->held_from, .is_all = r->is_untiered};
+    size_t n = ktier_find_waste(&r->replica, &w, found, 8);
     uint32_t digits = 0;
     for (size_t i = 0; i < n; i++) {
         digits = 10 * digits + be32_get(found[i]->id);
@@ -396,6 +400,27 @@ static void test_the_memory_of_a_long_list_follows_its_length(void **state)
     end(&r);
 }
 
+static void test_held_segments_stay_and_do_not_count_for_retention(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 40);
+    add(&r, 0, 10, 0, KTIER_COPIED);
+    add(&r, 10, 20, 0, KTIER_COPIED);
+    add(&r, 20, 30, 0, KTIER_COPYING);
+    add(&r, 30, 40, 0, KTIER_COPIED);
+    r.replica.start = 30;
+    r.held_from = 15;
+    assert_waste(&r, 30, 1);
+    assert_int_equal(expire(&r, SIZE / 2, -1), 30);
+    add(&r, 20, 30, 0, KTIER_COPIED); // it replaces the unfinished one
+    r.is_untiered = true;
+    assert_waste(&r, 40, 13);
+    r.held_from = 20;
+    assert_waste(&r, 40, 123);
+    end(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +443,7 @@ int main(void)
         cmocka_unit_test(test_a_leader_that_ends_within_the_first_segment_sends_all),
         cmocka_unit_test(test_a_long_segment_is_a_base_although_a_short_one_begins_later),
         cmocka_unit_test(test_the_memory_of_a_long_list_follows_its_length),
+        cmocka_unit_test(test_held_segments_stay_and_do_not_count_for_retention),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
