@@ -98,6 +98,13 @@ static bool may_be_claimed(const struct kcoordinators *rt, const struct kcluster
     return may && rt->orphans.pause_ms < PAUSE_MAX_MS;
 }
 
+// The longer log may have the transaction's own marker.
+static bool would_end_claim(const struct kcoordinators *rt, const struct kreplica *p)
+{
+    return kcondition_may_have_lost(p, plog_epochs_at(&p->epochs, p->log.state.end - 1)) &&
+           may_be_claimed(rt, &p->topic->image->partitions[p->index]);
+}
+
 // A coordinator in an earlier epoch has been replaced, and may lack a transaction that is alive.
 static bool have_all_answered(const struct korphan_search *s)
 {
@@ -126,7 +133,13 @@ static void abort_unknown(struct korphan_search *s)
         int16_t error;
         struct open_txn *x = &s->txns[s->append.parts_n]; // so it has the index of its part
         *x = s->txns[i];
-        if (x->is_known || !kreplica_find(rm, x->topic, x->partition, x->leader_epoch, &error)) {
+        const struct kreplica *log =
+            kreplica_find(rm, x->topic, x->partition, x->leader_epoch, &error);
+        if (x->is_known || !log) {
+            continue;
+        }
+        if (would_end_claim(s->rt, log)) {
+            repeat(s);
             continue;
         }
         const struct plog_producer_info *p = &x->producer;

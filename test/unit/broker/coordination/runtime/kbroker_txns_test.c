@@ -304,8 +304,8 @@ static void test_the_next_coordinator_gives_up_an_unknown_topic(void **state)
     krig_free(&w.r);
 }
 
-// This broker leads __transaction_state with an empty log. Broker 8 runs, and is a replica.
-static void elect_with_a_loss(struct krig *r)
+// This broker leads a topic after a lossy election. Broker 8 runs, and may be its second replica.
+static void elect_with_a_loss(struct krig *r, struct kcluster_topic like, int32_t replicas_n)
 {
     static const int32_t replicas[] = {7, 8};
     struct kcluster_update *n = kcluster_update_new(KCLUSTER_BROKERS);
@@ -323,29 +323,31 @@ static void elect_with_a_loss(struct krig *r)
                                      .leader_epoch = r->leader_epoch,
                                      .lossy_epoch = r->leader_epoch,
                                      .replicas = replicas,
-                                     .replicas_n = 2,
+                                     .replicas_n = replicas_n,
                                      .isr = replicas,
                                      .isr_n = 1};
-    *t = (struct kcluster_topic){.name = SLICE_LIT("__transaction_state"),
-                                 .id = "another",
-                                 .partitions = p,
-                                 .partitions_n = 1};
+    *t = like;
+    t->partitions = p;
+    t->partitions_n = 1;
     n->topic = t;
     krig_tell(r, n);
     krig_turn(r);
 }
 
-static void test_an_unknown_transaction_waits_for_a_longer_log(void **state)
+// __transaction_state returns with an empty log.
+static void assert_abort_waits(int32_t state_replicas_n, int32_t data_replicas_n)
 {
-    (void)state;
     struct world w;
     begin(&w);
     assert_int_equal(add(&w, "t"), 0);
     assert_int_equal(produce(&w, "a"), 0);
     krig_crash(w.r, false);
     w.c = krig_connect(w.r);
-    krig_topic(w.r, "t", 1);
-    elect_with_a_loss(w.r);
+    elect_with_a_loss(w.r, (struct kcluster_topic){.name = SLICE_LIT("t"), .id = "t"},
+                      data_replicas_n);
+    elect_with_a_loss(
+        w.r, (struct kcluster_topic){.name = SLICE_LIT("__transaction_state"), .id = "another"},
+        state_replicas_n);
     for (int i = 0; i < 5; i++) {
         krig_pass_ms(w.r, 100);
     }
@@ -355,6 +357,13 @@ static void test_an_unknown_transaction_waits_for_a_longer_log(void **state)
     }
     assert_int_equal(fetch(&w, 0)->last_stable_offset, 2);
     krig_free(&w.r);
+}
+
+static void test_an_unknown_transaction_waits_for_a_longer_log(void **state)
+{
+    (void)state;
+    assert_abort_waits(2, 1); // of its coordinator
+    assert_abort_waits(1, 2); // of its partition
 }
 
 static void test_a_marker_needs_a_producer(void **state)
