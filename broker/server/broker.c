@@ -534,6 +534,7 @@ void kbroker_turn(struct kbroker *b)
     kreplicas_end_round(&b->replicas);
     kto_controller_run(&b->replicas);
     kscrubber_run(&b->scrubber);
+    kextender_run(&b->backups);
     krestores_run(&b->restores);
     kparticipant_run(&b->participant);
     kpeers_run(&b->peers);

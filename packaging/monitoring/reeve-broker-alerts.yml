@@ -298,7 +298,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} serves some partitions only when it has restored them from the bucket"
-          description: "All disks of these partitions were lost. `reeve kafka tier status` shows whether the store fails."
+          description: "The leaders of these partitions have lost records. `reeve kafka tier status` shows whether the store fails."
       - alert: ReeveRestoreUnfinished
         expr: |
           max by (job) (reeve_broker_finding{kind=~"restore_unfinished"}) > 0

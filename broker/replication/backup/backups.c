@@ -58,6 +58,7 @@ void kbackups_visit_soon(struct kbackups *all)
 void kbackups_init(struct kbackups *all)
 {
     ktimer_init(&all->timer, visit, all);
+    kextender_init(all);
     if (all->remote->bucket) {
         kbackups_visit_soon(all);
     }
@@ -65,6 +66,7 @@ void kbackups_init(struct kbackups *all)
 
 void kbackups_fini(struct kbackups *all)
 {
+    kextender_fini(all);
     must(!all->slots_used);
 }
 

@@ -4,6 +4,7 @@
 // replicas for them. broker/backup makes the backup itself.
 #pragma once
 
+#include "broker/replication/backup/extend.h"
 #include "broker/replication/remote/remote.h"
 #include "broker/replication/replica/manager.h"
 
@@ -18,6 +19,7 @@ struct kbackups {
 
     int64_t slots_used, refills;
     struct ktimer timer;
+    struct kextender extender;
 };
 
 void kbackups_init(struct kbackups *all); // the caller has set all members up to `remote`

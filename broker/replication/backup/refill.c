@@ -134,10 +134,12 @@ void kbackup_refill_tick(struct kbackups *all, struct kreplica *p)
 
 void kbackup_refill_find(const struct kreplica *p, struct kfindings *to)
 {
-    if (p->state == KREPLICA_OPEN && p->condition.refill == KREFILL_DUE) {
+    if (p->state == KREPLICA_OPEN && krefill_is_due(p->condition.refill)) {
+        bool is_lost = p->condition.refill == KREFILL_DUE;
         kfindings_add(to, "waits_for_bucket", KFINDING_FAILING,
-                      "%.*s-%d has lost its log, and is not served until broker %d has taken it "
-                      "from the bucket",
-                      SLICE_ARG(p->topic->image->name), p->index, p->rm->self);
+                      "%.*s-%d %s, and is not served until broker %d has taken %s from the bucket",
+                      SLICE_ARG(p->topic->image->name), p->index,
+                      is_lost ? "has lost its log" : "may lack committed records", p->rm->self,
+                      is_lost ? "it" : "them");
     }
 }

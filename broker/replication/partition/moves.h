@@ -5,7 +5,7 @@
 //
 //   trust    WHOLE -> INCOMPLETE -> CATCHING_UP -> WHOLE
 //   repair   NONE <-> DAMAGED <-> DUE <-> HEALED, and from the last two to NONE
-//   refill   NONE -> POSSIBLE <-> DUE, and from both to NONE
+//   refill   NONE -> POSSIBLE <-> DUE, and from both to NONE; NONE <-> EXTENDS
 #pragma once
 
 #include <stdbool.h>
@@ -44,17 +44,19 @@ enum krepair_event {
     KREPAIR_EVENTS
 };
 
-// A blank log that is to lead a topic with backups takes its records from the bucket first.
+// A log that is to lead a topic with objects takes the records that it lacks from the bucket first.
 enum krefill {
     KREFILL_NONE,
     KREFILL_POSSIBLE, // it has not followed since it was opened, and the broker has a bucket
     KREFILL_DUE,
+    KREFILL_EXTENDS, // the log is not blank, so it leads without them if the store fails
     KREFILL_STATES
 };
 
 enum krefill_event {
     KREFILL_OPENED_BLANK,
-    KREFILL_LEADS, // the state names it as the leader, and the topic has backups
+    KREFILL_LEADS,          // the state names it as the leader, and the topic has objects
+    KREFILL_LEADS_IN_DOUBT, // the same, and the log may lack committed records
     KREFILL_YIELDS,
     KREFILL_ENDED, // it has records from the bucket or a leader, or needs none
     KREFILL_EVENTS
@@ -66,6 +68,11 @@ enum krepair krepair_next(enum krepair from, enum krepair_event ev);
 enum krefill krefill_next(enum krefill from, enum krefill_event ev);
 bool ktrust_allows(enum ktrust from, enum ktrust_event ev);
 bool krepair_allows(enum krepair from, enum krepair_event ev);
+
+static inline bool krefill_is_due(enum krefill state)
+{
+    return state == KREFILL_DUE || state == KREFILL_EXTENDS;
+}
 
 static inline bool krepair_has_damage(enum krepair state)
 {

@@ -153,6 +153,55 @@ static bool may_be_elsewhere(const struct kreplica *p)
     return kleaders_latest(p->topic, p->index)->replicas_n > 1 || p->rm->store->stamps.latest.era;
 }
 
+static bool is_older_than_process(const struct kreplica *p)
+{
+    return p->is_initial || p->topic->image->partitions[p->index].before_start;
+}
+
+static bool may_have_lost_tail(const struct kreplica *p)
+{
+    return is_older_than_process(p) && p->topic->conf.flush_messages != 1 &&
+           !plog_dir_was_clean(p->rm->store->dirs[atomic_load(&p->log.dir)]);
+}
+
+// Whether an election may have passed over committed records, and the log has none of a later
+// leader. Kafka's controllers mark no election. In KRaft mode the state has a guess.
+static bool follows_lossy_election(const struct kreplica *p, const struct kcluster_partition *state)
+{
+    bool has_marks = krules_of(p->rm->meta)->marks_lossy_epochs;
+    bool is_lossy = state->lossy_epoch > p->condition.compared_in &&
+                    state->lossy_epoch > plog_epochs_at(&p->epochs, p->log.state.end - 1);
+    bool may_be_outsider = p->loss.has_seen_state ? p->loss.was_outside : is_older_than_process(p);
+    return has_marks
+               ? is_lossy
+               : state->replicas_n > 1 && (is_lossy || (may_be_outsider && state->isr_n == 1));
+}
+
+static void review_refill(struct kreplica *p, const struct kcluster_partition *state)
+{
+    struct kcondition *c = &p->condition;
+    bool has_objects = p->rm->remote->bucket && p->topic->has_id &&
+                       (kreplica_has_backup(p) || p->topic->conf.remote);
+    enum krefill_event ev = KREFILL_YIELDS;
+    if (state->leader == p->rm->self && p->core.role != KPART_LEADER) {
+        bool is_written = p->topic->conf.remote || p->rm->set->remote_backup_ms >= 0;
+        c->may_lack_records =
+            has_objects && is_written && (c->may_lack_records || follows_lossy_election(p, state));
+    }
+    if (state->leader == p->rm->self && has_objects) {
+        ev = c->may_lack_records ? KREFILL_LEADS_IN_DOUBT : KREFILL_LEADS;
+    }
+    c->refill = krefill_next(c->refill, ev);
+    p->rm->conditions.extensions_are_due |= c->refill == KREFILL_EXTENDS;
+}
+
+static void end_refill(struct kreplica *p)
+{
+    p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
+    p->condition.may_lack_records = false;
+    p->condition.compared_in = p->core.epoch;
+}
+
 void kcondition_on_opened(struct kreplica *p, bool is_incomplete, bool is_blank)
 {
     const struct kcluster_partition *state = latest_state(p);
@@ -161,6 +210,7 @@ void kcondition_on_opened(struct kreplica *p, bool is_incomplete, bool is_blank)
     c->is_blank = is_blank && may_be_elsewhere(p);
     c->refill = krefill_next(c->refill, may_refill ? KREFILL_OPENED_BLANK : KREFILL_ENDED);
     c->next_refill = p->rm->env->now;
+    c->may_lack_records = state && (is_incomplete || may_have_lost_tail(p));
     c->trust = ktrust_next(c->trust,
                            state && is_incomplete ? KTRUST_OPENED_INCOMPLETE : KTRUST_OPENED_WHOLE);
     c->incomplete_in = state ? state->leader_epoch : -1;
@@ -186,19 +236,23 @@ static void end_blank(struct kreplica *p)
 
 void kcondition_on_refilled(struct kreplica *p)
 {
-    end_blank(p);
+    if (p->condition.is_blank || p->condition.refill == KREFILL_DUE) {
+        end_blank(p);
+    }
+    end_refill(p);
 }
 
 void kcondition_on_fetched(struct kreplica *p)
 {
     p->condition.may_shrink = false;
-    p->condition.refill = krefill_next(p->condition.refill, KREFILL_ENDED);
+    end_refill(p);
 }
 
 void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition *state)
 {
     struct kcondition *c = &p->condition;
     struct kfitness fitness = judge(p, state);
+    review_refill(p, state);
     if (fitness.catches_up) {
         c->trust = ktrust_next(c->trust, KTRUST_FOLLOWS);
     }
@@ -213,12 +267,9 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
         c->trust = ktrust_next(c->trust, KTRUST_CURED);
         begin_task(p, unmark, NULL);
     }
-    bool is_in_bucket = kreplica_has_backup(p) || (p->topic->has_id && p->topic->conf.remote);
-    bool leads_with_backup = state->leader == p->rm->self && is_in_bucket;
-    c->refill = krefill_next(c->refill, leads_with_backup ? KREFILL_LEADS : KREFILL_YIELDS);
     kloss_on_leader_and_isr(p, state);
     if ((c->is_blank || c->refill != KREFILL_NONE) && c->trust == KTRUST_WHOLE &&
-        c->refill != KREFILL_DUE && state->leader >= 0 && is_in_isr(p->rm, state)) {
+        !krefill_is_due(c->refill) && state->leader >= 0 && is_in_isr(p->rm, state)) {
         end_blank(p);
     }
     if (fitness.needs_restart && kreplica_is_damaged(p) && c->is_offline && !c->has_advised) {
@@ -235,7 +286,7 @@ void kcondition_on_leader_and_isr(struct kreplica *p, const struct kcluster_part
 
 int32_t kcondition_leader(const struct kreplica *p, const struct kcluster_partition *state)
 {
-    return judge(p, state).takes_role && p->condition.refill != KREFILL_DUE ? state->leader : -1;
+    return judge(p, state).takes_role && !krefill_is_due(p->condition.refill) ? state->leader : -1;
 }
 
 bool kcondition_pauses(const struct kreplica *p, const struct kcluster_partition *state)
@@ -329,7 +380,7 @@ void kcondition_on_role(struct kreplica *p, const struct kcluster_partition *sta
 
 bool kcondition_withholds(const struct kreplicas *rm, const struct kreplica *p)
 {
-    if (kreplica_is_incomplete(p) || p->condition.refill == KREFILL_DUE) {
+    if (kreplica_is_incomplete(p) || krefill_is_due(p->condition.refill)) {
         return true; // OFFSET_OUT_OF_RANGE would reset a consumer's position
     }
     if (kreplica_is_damaged(p) && p->core.role != KPART_LEADER) {

@@ -19,6 +19,8 @@ struct kcondition {
     bool is_blank; // see plog_is_blank()
     enum krefill refill;
     struct mono next_refill;
+    bool may_lack_records; // committed ones, which the bucket may have
+    int32_t compared_in;   // the latest epoch in which a leader or the bucket has settled that
 
     enum krepair repair;
     int32_t unfetched_from; // the first leader epoch in which the replica has not fetched
@@ -39,6 +41,7 @@ struct kcondition {
 
 struct kconditions {
     bool changed, offline_changed; // a report of the conditions, or of offline replicas, is due
+    bool extensions_are_due;       // a replica may have come to KREFILL_EXTENDS
     struct ktimer pause, offline_pause; // while it is set, the next such report waits
     int32_t reported_n;                 // replicas in the last report of the conditions
     int32_t offline_n;                  // replicas in the last report of offline replicas

@@ -153,7 +153,11 @@ void kloss_on_followed(struct kreplica *p, int32_t epoch)
 // log counts as incomplete, only so that the logs are compared.
 void kloss_on_forced(struct kreplica *p, const struct kcluster_partition *state)
 {
-    if (p->loss.tail.end > p->log.state.end && p->loss.reported_in < 0) {
+    bool lacks_tail = p->loss.tail.end > p->log.state.end && p->loss.reported_in < 0;
+    if (lacks_tail && p->condition.refill == KREFILL_EXTENDS) {
+        return; // check_tail() reports what the bucket does not bring back
+    }
+    if (lacks_tail) {
         kloss_report(p, PLOG_LOSS_LOST_TAIL, p->log.state.end, p->loss.tail.end);
         begin_task(p, forget_tail, (struct plog_loss){0});
         p->loss.reported_in = state->leader_epoch;
@@ -192,7 +196,8 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
         kloss_report(p, PLOG_LOSS_UNCLEAN, p->log.state.end, -1);
     }
     x->has_seen_state = true;
-    x->was_offline = state->leader < 0;
+    bool is_claimed = p->claim.state == KCLAIM_HOLDS && state->leader_epoch == p->claim.epoch + 1;
+    x->was_offline = state->leader < 0 && !is_claimed;
     x->was_last_leader = kcluster_ids_have(state->last_elr, state->last_elr_n, p->rm->self);
     if (kcluster_relies_on(state, p->rm->self)) {
         x->was_outside = false;
@@ -201,7 +206,7 @@ void kloss_on_leader_and_isr(struct kreplica *p, const struct kcluster_partition
         x->insider = state->isr_n ? state->isr[0] : state->elr[0];
     }
     bool is_in_sync = state->leader >= 0 && !state->before_crash && !kreplica_is_incomplete(p) &&
-                      p->condition.refill != KREFILL_DUE &&
+                      !krefill_is_due(p->condition.refill) &&
                       kcluster_ids_have(state->isr, state->isr_n, p->rm->self);
     if (is_in_sync) {
         kloss_on_followed(p, state->leader_epoch);

@@ -19,7 +19,7 @@ struct kloss {
     // In the last state, the replica was neither in sync nor eligible, and `insider` was.
     bool was_outside;
     int32_t insider;
-    bool was_offline;     // the last state had no leader
+    bool was_offline;     // the last state had no leader, and not because of its claim
     bool was_last_leader; // Kafka's controllers elect it once nobody is in sync or eligible
 };
 

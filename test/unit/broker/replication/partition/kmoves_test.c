@@ -57,9 +57,11 @@ static void test_only_a_log_that_was_opened_blank_is_refilled(void **state)
 {
     (void)state;
     for (enum krefill from = 0; from < KREFILL_STATES; from++) {
-        bool may = from != KREFILL_NONE;
+        bool may = from == KREFILL_POSSIBLE || from == KREFILL_DUE;
         assert_int_equal(krefill_next(from, KREFILL_OPENED_BLANK), KREFILL_POSSIBLE);
-        assert_int_equal(krefill_next(from, KREFILL_LEADS), may ? KREFILL_DUE : KREFILL_NONE);
+        assert_int_equal(krefill_next(from, KREFILL_LEADS), may ? KREFILL_DUE : from);
+        assert_int_equal(krefill_next(from, KREFILL_LEADS_IN_DOUBT),
+                         may ? KREFILL_DUE : KREFILL_EXTENDS);
         assert_int_equal(krefill_next(from, KREFILL_YIELDS), may ? KREFILL_POSSIBLE : KREFILL_NONE);
         assert_int_equal(krefill_next(from, KREFILL_ENDED), KREFILL_NONE);
     }
