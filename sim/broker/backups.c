@@ -189,6 +189,10 @@ static void check_extents(struct cluster *c, const struct point *p, const char *
     for (int32_t i = 0; i < chain->extents_n; i++) {
         const struct backup_extent *x = &chain->extents[i];
         struct slice bytes = bytes_of(c, x);
+        if (x->round == p->is->round) {
+            report_line(&c->w->report, "%s: %s from %" PRId64 " to %" PRId64 " is new: %d bytes",
+                        p->name, name, x->start, x->end, x->size);
+        }
         const char *fault = !bytes.p                                          ? "is missing"
                             : x->size && crc32c(0, bytes) != (uint32_t)x->crc ? "is damaged"
                             : followed && !is_committed(followed, x, x->end == chain->end, bytes)
