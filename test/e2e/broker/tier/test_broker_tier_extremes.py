@@ -6,7 +6,6 @@ import os
 import pathlib
 import shutil
 import socket
-import struct
 import time
 
 import kclient
@@ -14,6 +13,7 @@ import kshell
 import kwire
 import pytest
 import stores
+from points import wait_saved
 from tiered import (
     BATCH_BYTES,
     KEEPS_LOCAL,
@@ -203,17 +203,10 @@ COMPACTED = {"remote.storage.enable": None, "local.retention.bytes": None, "rete
 BACKUPS = {"remote.log.backup.max.lag.ms": 100}
 
 
-def wait_backups(c, *logs):
-    def ends():
-        states = (c.store.get(n) for n in c.objects() if n.endswith("/state"))
-        return sorted(struct.unpack_from(">36xq", state)[0] for state in states)
-    c.wait(lambda: ends() == sorted(log.offset(LATEST) for log in logs), "complete backups")
-
-
 def test_a_new_disk_is_refilled_although_the_first_start_with_it_has_failed(tmp_path):
     with TieredCluster(tmp_path, ["controller", "broker"], BACKUPS) as c:
         log, node = c.start().topic("table", COMPACTED).fill(5, key=b"key"), c.brokers[0]
-        wait_backups(c, log)
+        wait_saved(log)
         node.stop()
         node.wipe()
         with socket.create_server(("127.0.0.1", node.port)):
@@ -233,12 +226,12 @@ def test_the_only_replica_takes_its_lost_log_from_the_bucket(tmp_path):
         table = c.topic("table", COMPACTED).fill(5, key=b"key")
         tiered.delete_records(3)
         tiered.wait_offloaded()
-        wait_backups(c, tiered, table)
+        wait_saved(tiered, table)
         c.brokers[0].wipe()
         c.brokers[0].start()
         tiered.fill(10).check(3)
         table.fill(1, key=b"key").check()
-        wait_backups(c, tiered, table)
+        wait_saved(tiered, table)
         assert tiered.wait_offloaded() > 25
         c.brokers[0].stop()
         c.brokers[0].start()
@@ -268,7 +261,7 @@ def test_all_replicas_lose_their_disks_while_the_store_is_down_and_lacks_a_segme
         log = c.start().wait_brokers_known().topic("lost", replicas=[n.id for n in lost]).fill(35)
         log.wait_offloaded()
         log.fill(2, log.client.producer("open"))
-        wait_backups(c, log)
+        wait_saved(log)
         missing = log.objects(LOG)[1]
         data = store.get(missing)
         store.delete(missing)

@@ -2,13 +2,11 @@
 """`make run-broker-tiered`, and clusters whose logs are larger than their disks."""
 import contextlib
 import itertools
-import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
-import time
 
 import harness
 import kclient
@@ -20,6 +18,7 @@ from brokers import kcat
 from ensemble_tool import Tool
 from kafka_java import BACKGROUND_JAVA, class_path, classes
 from kcat_steps import consume
+from points import wait_all_saved
 from smalldisk import SmallDisk
 from tiered import LATEST, TIERED, Log, TieredCluster
 
@@ -144,20 +143,6 @@ def read_as_group(node):
     return [[value for p, value in rows if int(p) == index] for index in range(PARTITIONS)]
 
 
-def wait_backed_up(c):
-    """Waits until `tier status` says that all backups are newer than this call."""
-    def are_newer():
-        passed_ms = (time.monotonic() - began) * 1000
-        shown.update(json.loads(kshell.Shell(c.addresses).run("tier", "status", "--json").stdout))
-        of_metadata = [b["metadata_backup_lag_ms"] for b in shown["brokers"]]
-        lags = [max((lag for lag in of_metadata if lag is not None), default=None),
-                *(t["tier"]["backup_lag_ms"] for t in shown["topics"])]
-        return all(lag is not None and lag < passed_ms for lag in lags)
-
-    began, shown = time.monotonic(), {}
-    c.wait(are_newer, lambda: shown)
-
-
 @pytest.mark.long
 def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
     """Each node has a replica of every partition, and so takes all records."""
@@ -189,7 +174,7 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
                 itertools.product(range(PARTITIONS), committed))
         unread = committed[len(committed) // 3:]
         commit_before(c, stored, unread[0])
-        wait_backed_up(c)
+        wait_all_saved(c)
 
         c.kill()
         for disk in disks:

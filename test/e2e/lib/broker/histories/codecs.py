@@ -88,9 +88,9 @@ def unpack_lz4(data):
     return out
 
 
-def unpack_zstd(data):
-    room = ctypes.create_string_buffer(UNPACKED_MAX)
-    n = libzstd.ZSTD_decompress(room, ctypes.c_size_t(UNPACKED_MAX), data,
+def unpack_zstd(data, most=UNPACKED_MAX):
+    room = ctypes.create_string_buffer(most)
+    n = libzstd.ZSTD_decompress(room, ctypes.c_size_t(most), data,
                                 ctypes.c_size_t(len(data)))
     assert n >= 0
     return room[:n]
