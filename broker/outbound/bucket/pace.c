@@ -17,7 +17,7 @@ void kpace_fini(struct kpace *p)
 bool kpace_pause(struct env *env, int32_t ms, const _Atomic bool *cancel)
 {
     for (; ms > 0 && !*cancel; ms -= LOOK_MS) {
-        if (env->ops->delay && !env->ops->delay(env, ms < LOOK_MS ? ms : LOOK_MS)) {
+        if (!env->ops->delay(env, ms < LOOK_MS ? ms : LOOK_MS)) {
             return false;
         }
     }
