@@ -69,7 +69,7 @@ static enum err read_round(struct look *l, size_t last, struct arena *mem)
 }
 
 // The oldest kept point is the one that was the newest a whole retention period ago. If it is
-// damaged, an earlier one takes its place, and otherwise a later one.
+// damaged, an earlier one takes its place. Without one nothing is deleted, until a later one is due.
 static enum err find_oldest(struct look *l, struct arena *mem)
 {
     const struct kpoint_name *v = l->all.points;
@@ -79,8 +79,8 @@ static enum err find_oldest(struct look *l, struct arena *mem)
         due++;
     }
     enum err e = ERR_NOTFOUND;
-    for (size_t k = 0; k < n && (e == ERR_NOTFOUND || e == ERR_CORRUPT); k++) {
-        size_t i = k <= due ? due - k : k;
+    for (size_t k = 0; k <= due && k < n && (e == ERR_NOTFOUND || e == ERR_CORRUPT); k++) {
+        size_t i = due - k;
         while (i + 1 < n && v[i + 1].round == v[i].round) {
             i++;
         }
@@ -143,14 +143,27 @@ static void put_holds(struct kexpiry *x, const struct backup_point *oldest)
     s->is_known = true;
 }
 
+static enum err check_newest(const struct look *l)
+{
+    const struct kpoint_listing *all = &l->all;
+    int64_t round = l->newest->round;
+    struct arena mem = {0};
+    struct backup_point *p;
+    enum err e = l->oldest && l->oldest->round == round ? ERR_OK : ERR_NOTFOUND;
+    for (size_t i = all->points_n; i-- > 0 && e == ERR_NOTFOUND;) {
+        if (all->points[i].round == round) {
+            e = kpoint_get(&l->x->transfer.call, l->x->prefix, &all->points[i], &mem, &p);
+        }
+    }
+    arena_fini(&mem);
+    l->x->missing_round = e == ERR_NOTFOUND || e == ERR_CORRUPT ? round : -1;
+    return l->x->missing_round < 0 ? e : ERR_OK;
+}
+
 static void find_lost(const struct look *l)
 {
     const struct backup_point *p = l->newest;
     struct kdraft_survey *s = &l->x->survey;
-    l->x->missing_round = p->round;
-    for (size_t i = 0; i < l->all.points_n; i++) {
-        l->x->missing_round = l->all.points[i].round == p->round ? -1 : l->x->missing_round;
-    }
     s->lost = kmsg_make(&l->x->mem, &kmsg_backup_pack, p->packs_n);
     for (const struct backup_pack *x = p->packs; x < p->packs + p->packs_n; x++) {
         const struct backup_pack *is =
@@ -234,6 +247,7 @@ static enum err survey(struct ktransfer *t)
     l.is_used = mem_zalloc(l.all.packs_n + 1);
     e = e ? e : find_oldest(&l, &mem);
     if (!e && newest) {
+        e = check_newest(&l);
         find_lost(&l);
     }
     if (!e && l.oldest) {

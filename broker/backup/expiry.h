@@ -19,7 +19,7 @@ struct kexpiry {
     // After an error, transfer.call.why explains it.
     bool has_failed;
     struct kdraft_survey survey;
-    int64_t missing_round; // that of `newest` if the bucket lacks that point, otherwise -1
+    int64_t missing_round; // that of `newest` if its object is missing or damaged, otherwise -1
     bool has_old_format;   // the bucket has objects of release 95b22068
     size_t objects_n;
 

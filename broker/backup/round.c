@@ -22,8 +22,8 @@
 
 enum {
     STEP_MS = 3000,
-    HOLD_MS = 500,      // at most; each retry doubles it
-    RETRIES_MAX = 3,    // before a point gets new gaps
+    HOLD_MS = 500, // at most; each retry doubles it
+    DOUBLINGS_MAX = 3,
     COPY_MS_MIN = 4000, // also the limit while a broker stops
     RESPONSE_MS = 5000, // after a broker's own timeout
     OWNER_WAIT_MS = 10000,
@@ -37,7 +37,21 @@ static struct kremote *remote_of(const struct kround *r)
 
 static int32_t hold_ms(const struct kround *r)
 {
-    return HOLD_MS << r->rounds->retries;
+    return HOLD_MS << (r->rounds->retries < DOUBLINGS_MAX ? r->rounds->retries : DOUBLINGS_MAX);
+}
+
+// Most gaps end soon, as after a failover. So a point gets new ones only when the last point is
+// about as old as it may be. Brokers that save nothing always leave gaps.
+static bool awaits_fewer_gaps(const struct kround *r)
+{
+    const struct kdraft *d = &r->draft;
+    int64_t lag_ms = kparticipant_lag_ms(r->rounds->participant);
+    bool does =
+        !r->rounds->retries || (!d->is_hurried && lag_ms < krounds_interval_ms(r->rounds) * 7 / 4);
+    for (int32_t i = 0; i < d->brokers_n; i++) {
+        does &= !d->brokers[i].saves_nothing;
+    }
+    return does;
 }
 
 // ---- steps
@@ -201,22 +215,35 @@ static void on_written(struct ktask *t)
     }
 }
 
-static void on_finished(struct ktask *t)
+static void write_when_permitted(struct ktask *t)
 {
     struct kround *r = (struct kround *)t;
     struct kremote *remote = remote_of(r);
-    if (has_failed(r)) {
-        return;
-    }
-    if (!r->is_new) {
-        keep_point(r);
-    } else if (kowner_permits(remote) && kparticipant_backs_up(r->rounds->participant)) {
+    if (kowner_permits(remote) && kparticipant_backs_up(r->rounds->participant)) {
         begin_transfer(r, write_point, on_written);
     } else if (kparticipant_backs_up(r->rounds->participant) && !kloop_is_stopping(remote->loop) &&
                mono_diff_ms(remote->env->now, r->waits_since) < OWNER_WAIT_MS) {
-        ktask_after(t, POLL_MS, on_finished);
+        ktask_after(t, POLL_MS, write_when_permitted);
     } else {
         fail(r, "It is not known whether the prefix is this cluster's");
+    }
+}
+
+// A backlog is saved as far as it has come, because another attempt would get no further.
+static void on_finished(struct ktask *t)
+{
+    struct kround *r = (struct kround *)t;
+    const struct kdraft *d = &r->draft;
+    if (has_failed(r)) {
+        return;
+    }
+    bool was_long = mono_diff_ms(remote_of(r)->env->now, r->copies_since) >= COPY_MS_MIN;
+    if (d->point.gap_count > d->plan.last->gap_count && !was_long && awaits_fewer_gaps(r)) {
+        end(r, KROUND_HAS_GAPS);
+    } else if (r->is_new) {
+        write_when_permitted(t);
+    } else {
+        keep_point(r);
     }
 }
 
@@ -262,14 +289,10 @@ static void on_planned(struct ktask *t)
     if (has_failed(r)) {
         return;
     }
-    bool is_mixed = false;
-    for (int32_t i = 0; i < r->draft.brokers_n; i++) {
-        is_mixed |= r->draft.brokers[i].saves_nothing;
-    }
-    if (r->draft.new_gaps > 0 && r->rounds->retries < (r->draft.is_hurried ? 1 : RETRIES_MAX) &&
-        !is_mixed) {
+    if (r->draft.new_gaps > 0 && awaits_fewer_gaps(r)) {
         end(r, KROUND_HAS_GAPS);
     } else {
+        r->copies_since = remote_of(r)->env->now;
         send_step(r, KROUND_COPY, on_copied);
     }
 }

@@ -29,7 +29,7 @@ struct kround {
     struct kcall **calls; // for each broker, of the present step
     enum kround_step step;
     int64_t attempt, known_round, now_ms;
-    struct mono waits_since;
+    struct mono copies_since, waits_since;
     const char *prefix, *trouble;
     struct buf bytes; // of the point
     uint32_t digest;

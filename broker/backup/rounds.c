@@ -18,6 +18,7 @@ enum {
     PAGE_OBJECTS = 1000,  // of a listing
     EXPIRIES_MIN = 4,     // in one retention period
     OFF_WAIT_MS = 600000, // after a start without backups, for other brokers that have them
+    OWNER_WAIT_MS = 2000, // of a broker that stops before it knows the owner of the prefix
     HOUR_MS = 3600000
 };
 
@@ -73,7 +74,7 @@ static void take_expiry(struct krounds *all)
              x->has_failed ? x->transfer.call.why : "");
     if (x->survey.lost_n || x->missing_round >= 0) {
         kevent_report(r->loop, (struct kevent){.kind = KEVENT_backup_damaged},
-                      "%d objects of the newest restore point are missing in the bucket, and are "
+                      "%d objects of the newest restore point are missing or damaged, and are "
                       "written again; check that no lifecycle rule deletes them",
                       x->survey.lost_n + (x->missing_round >= 0));
         all->newest.is_stored &= x->missing_round != all->newest.round;
@@ -146,8 +147,8 @@ static void on_round(struct kround *round)
     struct krounds *all = round->rounds;
     struct kremote *r = all->remote;
     bool has_trouble = round->outcome == KROUND_FAILED || round->has_trouble;
-    int64_t ms = least((int64_t)RETRY_MS << least(all->failures + all->retries, 16),
-                       krounds_interval_ms(all));
+    int64_t ms = least((int64_t)RETRY_MS << least(most(all->failures, all->retries), 16),
+                       krounds_interval_ms(all) / (round->outcome == KROUND_HAS_GAPS ? 8 : 1));
     all->failures = has_trouble || round->outcome == KROUND_HAS_RIVAL ? all->failures + 1 : 0;
     all->retries = round->outcome == KROUND_SAVED ? 0 : all->retries;
     all->retries += round->outcome == KROUND_HAS_GAPS;
@@ -194,6 +195,12 @@ static struct mono find_due(const struct krounds *all)
     return due.ns > all->not_before.ns ? due : all->not_before;
 }
 
+static bool may_own_soon(const struct kremote *r)
+{
+    return r->bucket && r->set->remote_backup_ms >= 0 && !r->owner.failures &&
+           (r->owner.state == KOWNER_UNKNOWN || r->owner.state == KOWNER_SETTLING);
+}
+
 static void on_timer(void *rounds)
 {
     struct krounds *all = rounds;
@@ -208,14 +215,15 @@ static void on_timer(void *rounds)
     if (!backs_up ||
         all->participant->leader != r->meta->self.id) { // another broker may write points
         all->newest.is_loaded = false;
-        all->retries = 0;
         all->survey = (struct kdraft_survey){0};
         all->next_expiry = backs_up ? r->env->now : all->next_expiry;
         *all->gaps = *all->gone = 0;
     }
     int64_t ms = least(krounds_interval_ms(all), LOOK_MS);
-    if (!backs_up) {
-        all->participant->wants_round = false;
+    if (!backs_up && all->participant->wants_round) {
+        ms = RETRY_MS / 4;
+        all->participant->wants_round = may_own_soon(r) && r->env->now.ns < all->flush_ends.ns;
+    } else if (!backs_up) {
         ms = r->set->remote_backup_ms < 0 ? LOOK_MS : ms;
         expire_without_rounds(all);
     } else if (kparticipant_is_busy(all->participant)) {
@@ -258,14 +266,20 @@ void krounds_fini(struct krounds *all)
 bool krounds_flush(struct krounds *all, bool is_final)
 {
     const struct kreplica *p;
-    bool leads = false;
+    struct kremote *r = all->remote;
+    bool leads = false, has_records = false;
     TAILQ_FOREACH (p, &all->participant->replicas->all, link) {
-        leads |= p->core.role == KPART_LEADER && (p->listener || kreplica_has_backup(p));
+        bool is_saved = p->core.role == KPART_LEADER && kreplica_has_backup(p);
+        leads |= is_saved || (p->core.role == KPART_LEADER && p->listener);
+        has_records |= is_saved && p->core.high_watermark > 0;
     }
-    bool is_alone = all->remote->meta->ready && all->remote->meta->brokers->brokers_n == 1;
-    if (!kparticipant_backs_up(all->participant) || (!leads && !is_alone)) {
+    bool is_alone = r->meta->ready && r->meta->brokers->brokers_n == 1;
+    if (kparticipant_backs_up(all->participant) ? !leads && !is_alone
+                                                : !has_records || !may_own_soon(r)) {
         return false;
     }
+    all->flush_began = r->env->now;
+    all->flush_ends = mono_add_ms(r->env->now, OWNER_WAIT_MS);
     kparticipant_want_round(all->participant, is_final);
     all->not_before = all->remote->env->now;
     look_soon(all);
@@ -275,6 +289,18 @@ bool krounds_flush(struct krounds *all, bool is_final)
 bool krounds_are_flushed(const struct krounds *all)
 {
     return !all->participant->wants_round && !all->round;
+}
+
+void krounds_end_flush(struct krounds *all)
+{
+    const struct kparticipant *m = all->participant;
+    if (m->success.leader < 0 || m->success.began.ns < all->flush_began.ns) {
+        const char *why = all->remote->backup_trouble;
+        log_warn(&all->remote->env->log,
+                 "the broker stops without a last restore point, so the backup may lack its newest "
+                 "records. %s",
+                 *why ? why : "The brokers or the store were not ready in time");
+    }
 }
 
 void krounds_find(const struct krounds *all, struct kfindings *to)

@@ -33,7 +33,7 @@ struct krounds {
     struct kdraft_survey survey;
     struct buf cluster; // an encoded saved_cluster
     uint64_t cluster_version;
-    int retries; // since the last point, because of gaps or another leader
+    int retries; // since the last point, because of gaps
 
     // Private.
     struct kround *round;
@@ -42,7 +42,7 @@ struct krounds {
     struct arena survey_mem;
     bool seeks_old_format, is_urgent;
     int failures; // in a row
-    struct mono not_before, next_expiry;
+    struct mono not_before, next_expiry, flush_began, flush_ends;
     struct ktimer timer;
     char gaps[KFINDING_TEXT_MAX], gone[KFINDING_TEXT_MAX], expiry_failure[KBUCKET_WHY_MAX];
 };
@@ -53,6 +53,7 @@ void krounds_fini(struct krounds *all); // when the transfers are idle, and befo
 // False: it needs none.
 bool krounds_flush(struct krounds *all, bool is_final);
 bool krounds_are_flushed(const struct krounds *all);
+void krounds_end_flush(struct krounds *all); // logs it if the round has not succeeded
 void krounds_find(const struct krounds *all, struct kfindings *to);
 
 int64_t krounds_interval_ms(const struct krounds *all);

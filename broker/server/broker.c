@@ -253,6 +253,9 @@ static void run_links(struct kbroker *b)
 static void stop(void *owner)
 {
     struct kbroker *b = owner;
+    if (b->is_saving) {
+        krounds_end_flush(&b->rounds);
+    }
     b->is_saving = false;
     kloop_cancel(&b->loop, &b->resign);
     if (!kloop_is_stopping(&b->loop)) {

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Rounds and expiry of one whole broker, whose store is a folder.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/metadata/saved.h"
+#include "broker/server/parts.h"
+#include "test/support/kbroker_rig.h"
+
+enum { PORT = 9092, STEP_MS = 250, RETENTION_S = 60 };
+
+static struct krig *r;
+static uint32_t client, other_end[FAKE_CONNS];
+static struct kpoint_listing all;
+static struct arena mem;
+
+// The broker is its own client.
+static bool carry(void)
+{
+    uint32_t out = krig_dialed(r, PORT);
+    if (out) {
+        other_end[out] = krig_connect(r);
+        other_end[other_end[out]] = out;
+    }
+    bool is_busy = out != 0;
+    for (uint32_t from = 1; from < FAKE_CONNS; from++) {
+        struct fake_conn *c = &r->f->net.conns[from];
+        uint32_t to = other_end[from];
+        if (to && (c->closing || krig_is_closed(r, to))) {
+            other_end[from] = other_end[to] = 0;
+            krig_vanish(r, from);
+            krig_vanish(r, to);
+        } else if (to && c->read < c->sent.n && !r->f->net.conns[to].paused) {
+            krig_bytes(r, to, slice_skip(buf_slice(&c->sent), c->read));
+            c->read = c->sent.n;
+            is_busy = true;
+        }
+    }
+    krig_pass_ms(r, 0);
+    return is_busy;
+}
+
+static struct kbucket_call *bucket(void)
+{
+    static struct kbucket_call call;
+    kbucket_call_init(&call, r->b->remote.bucket);
+    return &call;
+}
+
+static void pass_s(int seconds)
+{
+    for (int ms = 0; ms < 1000 * seconds; ms += STEP_MS) {
+        krig_pass_ms(r, STEP_MS);
+        for (int idle = 0; idle < 4;) {
+            idle = carry() ? 0 : idle + 1;
+        }
+    }
+    assert_int_equal(kpoint_list(bucket(), "", KPOINT_FOLDER, &all), ERR_OK);
+}
+
+static struct backup_point *point_at(size_t i)
+{
+    struct backup_point *p;
+    assert_int_equal(kpoint_get(bucket(), "", &all.points[i], &mem, &p), ERR_OK);
+    for (int32_t k = 0; k < p->packs_n; k++) {
+        assert_non_null(kpoint_pack(all.packs, all.packs_n, p->packs[k].round, p->packs[k].nonce));
+    }
+    return p;
+}
+
+static const struct backup_partition *partition_at(size_t i)
+{
+    return kpoint_partition(point_at(i), &(struct kmsg_uuid){"t"}, 0);
+}
+
+static void tell_topic(const char *is_enabled)
+{
+    struct kcluster_setting x = {SLICE_LIT("remote.log.backup.enable"), slice_str(is_enabled)};
+    static int32_t version;
+    krig_topic_with(r, &(struct kcluster_topic){.name = SLICE_LIT("t"),
+                                                .partitions_n = 1,
+                                                .settings = &x,
+                                                .settings_n = 1,
+                                                .settings_version = ++version});
+}
+
+static void produce_for_s(int seconds)
+{
+    for (int i = 0; i < seconds; i += 5) {
+        assert_int_equal(krig_produce(r, client, "t", "value")->error_code, KERR_NONE);
+        pass_s(5);
+    }
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    memset(other_end, 0, sizeof(other_end));
+    r = krig_new("remote.log.storage.system.enable=true\nrsm.config.storage.root=/store\n"
+                 "remote.log.backup.max.lag.ms=4000\nremote.log.backup.retention.ms=60000\n");
+    assert_int_equal(r->f->ops.make_dir(&r->f->env, "/store"), ERR_OK);
+    krig_topic(r, KTIER_TOPIC, 1);
+    pass_s(40);
+    tell_topic("true");
+    client = krig_connect(r);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    kpoint_listing_fini(&all);
+    arena_fini(&mem);
+    krig_crash(r, false); // nothing carries the requests of a last round
+    krig_free(&r);
+    return 0;
+}
+
+static void test_points_cover_the_retention_and_then_go_with_their_packs(void **state)
+{
+    (void)state;
+    produce_for_s(3 * RETENTION_S);
+    int64_t age_ms = r->f->env.wall.ms - all.points[0].time_ms;
+    assert_in_range(age_ms, 1000 * RETENTION_S, 1500 * RETENTION_S);
+    for (size_t i = 0; i < all.points_n; i++) {
+        assert_int_equal(partition_at(i)->gap, KPOINT_WHOLE);
+    }
+    pass_s(5 * RETENTION_S);
+    assert_int_equal(all.points_n, 1);
+    assert_int_equal(all.packs_n, point_at(0)->packs_n);
+    assert_int_equal(partition_at(0)->saved.end, 3 * RETENTION_S / 5);
+    int64_t round = all.points[0].round;
+    pass_s(2 * RETENTION_S);
+    assert_int_equal(all.points[all.points_n - 1].round, round);
+}
+
+static void test_objects_that_something_else_has_deleted_are_written_again(void **state)
+{
+    (void)state;
+    produce_for_s(10);
+    for (size_t i = 0; i < all.packs_n; i++) {
+        const char *name = kpoint_pack_fmt(&mem, "", all.packs[i].round, all.packs[i].nonce);
+        assert_int_equal(kbucket_delete(bucket(), name), ERR_OK);
+    }
+    for (size_t i = 0; i < all.points_n; i++) {
+        assert_int_equal(kbucket_delete(bucket(), kpoint_name_fmt(&mem, "", &all.points[i])), 0);
+    }
+    pass_s(RETENTION_S / 2);
+    assert_true(all.points_n > 0);
+    assert_int_equal(partition_at(all.points_n - 1)->saved.end, 2);
+}
+
+// Only a point that can be read says which packs are needed.
+static void test_damaged_points_cost_no_pack(void **state)
+{
+    (void)state;
+    produce_for_s(20);
+    size_t packs_n = all.packs_n;
+    for (size_t i = 0; i < all.points_n; i++) {
+        const char *name = kpoint_name_fmt(&mem, "", &all.points[i]);
+        assert_int_equal(kbucket_put(bucket(), name, SLICE_LIT("damaged")), ERR_OK);
+    }
+    pass_s(RETENTION_S / 2);
+    assert_true(all.packs_n >= packs_n);
+    assert_int_equal(partition_at(all.points_n - 1)->saved.end, 4);
+}
+
+static void test_a_topic_that_opts_out_leaves_after_the_retention(void **state)
+{
+    (void)state;
+    produce_for_s(10);
+    tell_topic("false");
+    pass_s(RETENTION_S - 5);
+    assert_null(partition_at(all.points_n - 1));
+    assert_true(all.packs_n > 0);
+    assert_int_equal(kholds_start(&r->b->remote, (uint8_t[16]){"t"}, 0, false), 0);
+    pass_s(RETENTION_S / 2);
+    assert_int_equal(all.packs_n, 0);
+    assert_int_equal(kholds_start(&r->b->remote, (uint8_t[16]){"t"}, 0, false), INT64_MAX);
+}
+
+static void test_a_topic_that_vanishes_without_evidence_stays(void **state)
+{
+    (void)state;
+    produce_for_s(10);
+    struct kcluster_update *n = kcluster_update_new(KCLUSTER_TOPIC_DELETED);
+    n->topic = &(struct kcluster_topic){.name = SLICE_LIT("t")};
+    n->is_after_gap = true;
+    krig_tell(r, n);
+    pass_s(3 * RETENTION_S);
+    assert_int_equal(partition_at(0)->gap, KPOINT_GONE);
+    assert_int_equal(partition_at(0)->saved.end, 2);
+    int64_t time_ms;
+    const struct saved_cluster *c =
+        ksaved_decode(point_at(0)->cluster, KSAVED_CLUSTER, &mem, &time_ms);
+    assert_int_equal(c->topics_n, 1);
+    assert_true(c->topics[0].is_gone);
+}
+
+static void test_a_broker_that_stops_saves_its_last_record_and_takes_no_other(void **state)
+{
+    (void)state;
+    produce_for_s(5);
+    assert_int_equal(krig_produce(r, client, "t", "last")->error_code, KERR_NONE);
+    krig_step(r, (struct env_event){.type = ENV_STOP});
+    assert_int_equal(krig_produce(r, client, "t", "late")->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
+    pass_s(1);
+    assert_true(kloop_is_stopping(&r->b->loop));
+    assert_int_equal(partition_at(all.points_n - 1)->saved.end, 2);
+}
+
+int main(void)
+{
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(test_points_cover_the_retention_and_then_go_with_their_packs),
+        TEST(test_objects_that_something_else_has_deleted_are_written_again),
+        TEST(test_damaged_points_cost_no_pack),
+        TEST(test_a_topic_that_opts_out_leaves_after_the_retention),
+        TEST(test_a_topic_that_vanishes_without_evidence_stays),
+        TEST(test_a_broker_that_stops_saves_its_last_record_and_takes_no_other),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
