@@ -20,6 +20,13 @@ static void try_claim(struct slice in)
         must(kprefix_claim_decode(buf_slice(&text), &again));
         must(kprefix_claim_same_owner(&c, &again));
     }
+    struct kprefix_mark m, same;
+    if (kprefix_mark_decode(buf_slice(&text), &m)) {
+        buf_clear(&text);
+        kprefix_mark_encode(&text, &m);
+        must(kprefix_mark_decode(buf_slice(&text), &same));
+        must(memcmp(&m, &same, sizeof(m)) == 0);
+    }
     buf_fini(&text);
 }
 

@@ -30,8 +30,26 @@ static enum err explain(struct krecovery *op, enum err e, const char *why)
 
 static enum err get_claim(struct krecovery *op, struct kprefix_claim *c)
 {
-    enum err e = kprefix_claim_get(&op->transfer.call, op->prefix, KPREFIX_CLAIM_OWNER, c);
-    return e == ERR_NOTFOUND ? explain(op, ERR_IO, "the prefix has no owner yet") : e;
+    enum err e = kprefix_claim_find(&op->transfer.call, op->prefix, c, &op->is_lost);
+    if (e == ERR_NOTFOUND && op->state == KOWNER_UNKNOWN) {
+        return explain(op, ERR_IO, "the prefix has no owner yet");
+    }
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// A copy of the cluster has the same ids, and so has the claim in a copy of the bucket.
+static bool is_own(const struct krecovery *op, const struct kprefix_claim *c)
+{
+    return !op->is_lost && op->state != KOWNER_ANOTHERS && kprefix_claim_same_owner(c, &op->own);
+}
+
+static enum err check_proof(struct krecovery *op)
+{
+    return op->state == KOWNER_OURS
+               ? ERR_OK
+               : explain(op, ERR_IO,
+                         "it is still watching whether another cluster uses the prefix; repeat "
+                         "the command in a minute");
 }
 
 static enum err replace_claim(struct krecovery *op, const struct kprefix_claim *c)
@@ -39,7 +57,7 @@ static enum err replace_claim(struct krecovery *op, const struct kprefix_claim *
     char etag[KBUCKET_ETAG_MAX];
     memcpy(etag, op->transfer.call.etag, sizeof(etag));
     return kprefix_claim_put(&op->transfer.call, op->prefix, KPREFIX_CLAIM_OWNER, c,
-                             *etag ? etag : NULL);
+                             *etag || op->is_lost ? etag : NULL);
 }
 
 static enum err look(struct krecovery *op)
@@ -54,7 +72,7 @@ static enum err look(struct krecovery *op)
     struct restore_cluster_response_owner *o = &op->response.owner;
     *o = (struct restore_cluster_response_owner){
         .cluster_id = arena_copy(op->mem, slice_str(c.cluster_id)),
-        .is_self = kprefix_claim_same_owner(&c, &op->own),
+        .is_self = is_own(op, &c),
         .is_restoring = c.is_restoring,
         .sign_ms = has_sign ? sign.written_ms : c.written_ms,
         // The first sign follows the wait of the claim.
@@ -73,13 +91,16 @@ static enum err take(struct krecovery *op)
     if (e) {
         return e;
     }
-    if (!kprefix_claim_same_owner(&c, &op->own)) {
+    op->has_taken = !is_own(op, &c);
+    if (op->has_taken) {
         if (memcmp(c.id, q->owner.bytes, KTIER_ID) != 0) {
             return explain(op, ERR_EXISTS, "another cluster has just taken the prefix over");
         }
         int64_t lease_ms = c.lease_ms;
         c = op->own;
         c.wait_ms += lease_ms;
+    } else if ((e = check_proof(op))) {
+        return e;
     }
     memcpy(c.source, q->generation.bytes, KTIER_ID);
     c.is_restoring = q->is_restoring;
@@ -91,14 +112,15 @@ static enum err update_claim(struct krecovery *op)
 {
     struct kprefix_claim c;
     enum err e = get_claim(op, &c);
-    if (!e && !kprefix_claim_same_owner(&c, &op->own)) {
+    if (!e && !is_own(op, &c)) {
         return explain(op, ERR_EXISTS, "the prefix belongs to another cluster");
     }
     if (e || !c.is_restoring || op->request->step != KSAVED_ACLS || op->request->is_restoring) {
         return e;
     }
     c.is_restoring = false;
-    return replace_claim(op, &c);
+    e = check_proof(op);
+    return e ? e : replace_claim(op, &c);
 }
 
 static enum err run(struct ktransfer *t)
@@ -238,6 +260,8 @@ static void on_run(struct ktransfer *t)
         show_unfinished(op);
     } else if (step == KSAVED_READ) {
         show(op);
+    } else if (step == KSAVED_TAKE && op->has_taken) {
+        kowner_on_taken(op->remote, &op->own);
     } else if (step == KSAVED_TAKE) {
         kowner_refresh(op->remote);
     } else if (step == KSAVED_SETTINGS || step == KSAVED_ACLS) {
@@ -301,6 +325,7 @@ bool krecovery_begin(struct kbackups *backups, struct krecovery *op)
         refuse(op, KERR_KAFKA_STORAGE_ERROR,
                "the topic " KTIER_TOPIC " does not exist yet; start all brokers");
     } else if (q->step == KSAVED_DRILL) {
+        kowner_on_read_only_restore(r);
         op->response.is_done = true;
     } else if (q->step == KSAVED_AWAIT) {
         op->response.is_done = kowner_permits(r);
@@ -309,6 +334,7 @@ bool krecovery_begin(struct kbackups *backups, struct krecovery *op)
         }
     } else {
         op->prefix = r->conf->prefix;
+        op->state = r->owner.state;
         borrow(backups, op);
         return true;
     }

@@ -22,6 +22,9 @@ struct krecovery {
     struct kshelf_loan loan;
     const char *prefix;
     struct kprefix_claim own;
+    enum kowner_state state; // when the step began
+    bool is_lost;            // the claim
+    bool has_taken;          // `own` has replaced it
     void *content;
     int64_t content_ms;
     struct kcontents_change *changes;

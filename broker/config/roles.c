@@ -3,6 +3,7 @@
 // Kafka: KafkaConfig.validateValues(), QuorumConfig.parseVoterConnections().
 #include "broker/config/roles.h"
 
+#include "base/crc32c.h"
 #include "broker/config/setting_rules.h"
 
 static const char voters_key[] = "controller.quorum.voters";
@@ -270,4 +271,10 @@ const char *kroles_check_secret(const struct ksettings *s)
     }
     return "whoever connects to the controller listener could read it; give that listener a "
            "login, or set password.encoder.secret, which encrypts it";
+}
+
+uint32_t kroles_hash_of_controllers(const struct ksettings *s)
+{
+    uint32_t hash = crc32c(crc32c(0, slice_str(s->voters_text)), slice_str(s->bootstrap_text));
+    return crc32c(hash, slice_str(s->zookeeper_connect));
 }

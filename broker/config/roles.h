@@ -32,3 +32,5 @@ bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes); // fo
 const struct klistener *kroles_controller_login(const struct ksettings *s);
 // Why the metadata must not have a secret in clear. NULL: only nodes can read them.
 const char *kroles_check_secret(const struct ksettings *s);
+// Of the keys that say where the metadata are. It is stored, so it must not change with a release.
+uint32_t kroles_hash_of_controllers(const struct ksettings *s);

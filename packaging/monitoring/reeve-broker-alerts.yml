@@ -307,6 +307,14 @@ groups:
         annotations:
           summary: "A restore of {{ $labels.job }} from the bucket has not ended"
           description: "If its command does not run any more, repeat it."
+      - alert: ReeveClusterOnlyReadsBucket
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"bucket_only_read"}) > 0
+        for: 1d
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.job }} was restored read-only, and has no backup"
+          description: "Remove the cluster when the drill has ended, or let it take the prefix over."
       - alert: ReeveBucketHasUnusedObjects
         expr: |
           max by (job) (reeve_broker_finding{kind=~"backup_has_lost_topics|unused_objects"}) > 0

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/replication/replica/replica.h"
+#include "broker/server/parts.h"
 #include "broker/storage/batch/codec.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/tier/manifest.h"
@@ -221,7 +222,9 @@ void copies_on_batch(struct cluster *c, const struct kbatch *b)
         krecord_next(&in, &from);
         must(in.err == ERR_OK);
         must(ktier_record_decode(&from, &mem, &r) == ERR_OK);
-        take_record(c, &r, &mem);
+        if (memcmp(r.of.topic_id, kmarks_partition.topic_id, KTIER_ID) != 0) {
+            take_record(c, &r, &mem);
+        }
     }
     arena_fini(&mem);
 }

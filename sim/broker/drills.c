@@ -3,6 +3,7 @@
 // Drills: what happens to whole clusters in operation. Unlike the storm, a drill spares no replica,
 // and leaves nodes down for as long as it likes. The ledger and operator.h judge it.
 #include "broker/base/generation.h"
+#include "broker/server/parts.h"
 #include "sim/broker/image.h"
 #include "sim/broker/operator.h"
 #include "sim/broker/pair.h"
@@ -323,12 +324,26 @@ static bool is_backed_up(const char *topic)
     return strcmp(topic, topic_names[STEADY]) == 0 || strcmp(topic, topic_names[KEYED]) == 0;
 }
 
+// After a crash of all brokers, they first watch whether a copy of the cluster uses the prefix.
+static bool watches_prefix(const struct cluster *c)
+{
+    bool does = false;
+    for (int32_t id = 0; id < c->brokers_n; id++) {
+        const struct kbroker *b = c->brokers[id].run.broker;
+        does |= b && b->remote.owner.state == KOWNER_SETTLING;
+    }
+    return does;
+}
+
 // All disks are lost under load, and new nodes get the topics from the store.
 static void lost_cluster(struct operator_state *o)
 {
     struct cluster *c = o->cluster;
     struct world *w = o->w;
     int64_t lag_ns = c->tiers.backup_ms * SIM_MS + SIM_S;
+    for (int s = 0; s < 60 && watches_prefix(c); s++) {
+        operator_pause(o, SIM_S);
+    }
     c->has_load = true;
     operator_pause(o, lag_ns + faults_up_to(w, 5000));
     c->has_load = false;

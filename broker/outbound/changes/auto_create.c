@@ -79,6 +79,13 @@ static int64_t share_of(const struct kadmin *admin, struct ktopic_shape s)
 static bool is_possible(const struct kadmin *admin, struct slice name, struct ktopic_shape s)
 {
     int64_t brokers = kplacement_count(admin).members, files = admin->loop->files.max;
+    if (admin->auto_create.is_held && !kinternal_topic_is(admin, name)) {
+        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
+                 "topic %.*s is not created yet, because a restore from the bucket may need its "
+                 "name",
+                 SLICE_ARG(name));
+        return false;
+    }
     if (brokers < s.replicas) {
         log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
                  "cannot create topic %.*s: its replication factor is %lld, and the cluster has "

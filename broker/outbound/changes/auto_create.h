@@ -20,6 +20,8 @@ struct kauto_create {
     bool is_slow;                  // the last response had to be sent before its topic existed
     struct kcreation_batch *batch; // the latest request for Kafka's controllers, or NULL
     struct mono deleted_until;     // a while after topics have been deleted
+    bool
+        is_held; // a restore from the bucket may need any name, so only internal topics are created
 };
 
 void kauto_create_fini(struct kauto_create *a);

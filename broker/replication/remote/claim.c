@@ -60,6 +60,46 @@ bool kprefix_claim_decode(struct slice text, struct kprefix_claim *c)
            get_number(&rest, "crc32c", UINT32_MAX) == sum && !rest.n;
 }
 
+void kprefix_mark_encode(struct buf *to, const struct kprefix_mark *m)
+{
+    size_t start = to->n;
+    buf_fmt(to, "store=%lld\ntoken=%lld\ncontrollers=%lld\nera=%lld\nbroker=%lld\n",
+            (long long)m->store, (long long)m->token, (long long)m->controllers, (long long)m->era,
+            (long long)m->broker);
+    buf_fmt(to, "crc32c=%u\n", crc32c(0, slice_skip(buf_slice(to), start)));
+}
+
+// A later release may add lines behind the checksum.
+bool kprefix_mark_decode(struct slice text, struct kprefix_mark *m)
+{
+    struct slice rest = text;
+    m->store = get_number(&rest, "store", INT64_MAX);
+    m->token = get_number(&rest, "token", INT64_MAX);
+    m->controllers = get_number(&rest, "controllers", INT64_MAX);
+    m->era = get_number(&rest, "era", INT64_MAX);
+    m->broker = get_number(&rest, "broker", INT64_MAX);
+    uint32_t sum = crc32c(0, slice_head(text, text.n - rest.n));
+    return m->store > 0 && m->token >= 0 && m->controllers >= 0 && m->era >= 0 && m->broker >= 0 &&
+           get_number(&rest, "crc32c", UINT32_MAX) == sum;
+}
+
+// ---- in the bucket
+
+static enum err refuse(struct kbucket_call *call, const char *name)
+{
+    snprintf(call->why, sizeof(call->why), "%s is damaged, or a later release has written it",
+             name);
+    return ERR_CORRUPT;
+}
+
+static enum err put(struct kbucket_call *call, const char *name, struct buf *text, const char *etag)
+{
+    enum err e = etag ? kbucket_put_if(call, name, buf_slice(text), etag)
+                      : kbucket_put(call, name, buf_slice(text));
+    buf_fini(text);
+    return e;
+}
+
 enum err kprefix_claim_get(struct kbucket_call *call, const char *prefix, const char *object,
                            struct kprefix_claim *c)
 {
@@ -67,11 +107,7 @@ enum err kprefix_claim_get(struct kbucket_call *call, const char *prefix, const 
     struct buf text = {0};
     const char *name = arena_fmt(&mem, "%s%s", prefix, object);
     enum err e = kbucket_get(call, name, BYTES_MAX, &text);
-    if (!e && !kprefix_claim_decode(buf_slice(&text), c)) {
-        snprintf(call->why, sizeof(call->why), "%s is damaged, or a later release has written it",
-                 name);
-        e = ERR_CORRUPT;
-    }
+    e = e || kprefix_claim_decode(buf_slice(&text), c) ? e : refuse(call, name);
     buf_fini(&text);
     arena_fini(&mem);
     return e;
@@ -82,11 +118,57 @@ enum err kprefix_claim_put(struct kbucket_call *call, const char *prefix, const 
 {
     struct arena mem = {0};
     struct buf text = {0};
-    const char *name = arena_fmt(&mem, "%s%s", prefix, object);
     kprefix_claim_encode(&text, c);
-    enum err e = etag ? kbucket_put_if(call, name, buf_slice(&text), etag)
-                      : kbucket_put(call, name, buf_slice(&text));
+    enum err e = put(call, arena_fmt(&mem, "%s%s", prefix, object), &text, etag);
+    arena_fini(&mem);
+    return e;
+}
+
+enum err kprefix_claim_find(struct kbucket_call *call, const char *prefix, struct kprefix_claim *c,
+                            bool *is_lost)
+{
+    enum err e = kprefix_claim_get(call, prefix, KPREFIX_CLAIM_OWNER, c);
+    *is_lost = e == ERR_NOTFOUND;
+    if (!*is_lost) {
+        return e;
+    }
+    e = kprefix_claim_get(call, prefix, KPREFIX_CLAIM_ALIVE, c);
+    call->etag[0] = 0;
+    if (e) {
+        *c = (struct kprefix_claim){0};
+    }
+    return e == ERR_CORRUPT ? ERR_NOTFOUND : e;
+}
+
+static const char *mark_name(const char *prefix, const uint8_t generation[KTIER_ID],
+                             struct arena *mem)
+{
+    char id[KID_TEXT + 1];
+    kid_fmt(generation, id);
+    return arena_fmt(mem, "%s.reeve/marks/%s", prefix, id);
+}
+
+enum err kprefix_mark_get(struct kbucket_call *call, const char *prefix,
+                          const uint8_t generation[KTIER_ID], struct kprefix_mark *m)
+{
+    struct arena mem = {0};
+    struct buf text = {0};
+    const char *name = mark_name(prefix, generation, &mem);
+    enum err e = kbucket_get(call, name, BYTES_MAX, &text);
+    e = e || kprefix_mark_decode(buf_slice(&text), m) ? e : refuse(call, name);
     buf_fini(&text);
+    arena_fini(&mem);
+    return e;
+}
+
+enum err kprefix_mark_put(struct kbucket_call *call, const char *prefix,
+                          const uint8_t generation[KTIER_ID], const struct kprefix_mark *m,
+                          const char *etag)
+{
+    struct arena mem = {0};
+    struct buf text = {0};
+    kprefix_mark_encode(&text, m);
+    enum err e = put(call, mark_name(prefix, generation, &mem), &text, etag);
     arena_fini(&mem);
     return e;
 }

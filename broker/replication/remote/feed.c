@@ -57,8 +57,10 @@ static void set_loaded(struct kremote *r, struct kfeed_log *l, bool is_loaded)
     if (is_loaded == l->is_loaded) {
         return;
     }
-    f->loaded_until = is_loaded || !f->unloaded ? r->env->now : f->loaded_until;
-    f->unloaded += is_loaded ? -1 : 1;
+    if (!l->on_record) {
+        f->loaded_until = is_loaded || !f->unloaded ? r->env->now : f->loaded_until;
+        f->unloaded += is_loaded ? -1 : 1;
+    }
     l->is_loaded = is_loaded;
     if (l->at && is_loaded) {
         LIST_REMOVE(l, waiting_link);
@@ -95,6 +97,9 @@ static void detach(struct kremote *r, struct kfeed_log *l)
         l->at = NULL;
     }
     ktier_list_fini(&l->list);
+    if (l->on_record) {
+        l->on_record(l, NULL, -1);
+    }
 }
 
 static void attach(struct kremote *r, struct kfeed_log *l)
@@ -146,10 +151,14 @@ static void apply_record(struct kremote *r, struct kfeed_partition *at, const st
     struct kfeed_log *l = kfeed_get(r, &record.of);
     if (l && l->at == at && offset >= l->next) {
         l->next = offset + 1;
-        ktier_list_apply(&l->list, &record);
+        if (l->on_record) {
+            l->on_record(l, &record, offset);
+        } else {
+            ktier_list_apply(&l->list, &record);
+        }
         notify(l);
     }
-    if (record.type == KTIER_REMOVAL && at->leader == r->meta->self.id) {
+    if (record.type == KTIER_REMOVAL && !(l && l->on_record) && at->leader == r->meta->self.id) {
         kreaper_on_record(r, &record);
     }
 }

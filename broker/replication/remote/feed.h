@@ -22,6 +22,8 @@ struct kfeed_log {
     // Set by the caller, who keeps the name of the topic valid.
     struct ktier_partition of;
     void (*on_change)(struct kfeed_log *l); // of the list, or of is_loaded; it only makes a note
+    // Only for records that are no list (marks.h). `record` is NULL if the earlier ones are void.
+    void (*on_record)(struct kfeed_log *l, const struct ktier_record *record, int64_t offset);
     void *owner;
     const struct plog_state *state; // this and `epochs` are those of the replica's log
     const struct plog_epochs *epochs;
@@ -83,7 +85,7 @@ struct kfeed {
     bool is_asking;
     uint64_t rounds;
     int64_t unreadable;              // records that could not be decoded
-    int32_t unloaded;                // logs
+    int32_t unloaded;                // lists
     struct mono loaded_until;        // when there was last none of those, or one was loaded
     char why[KFINDING_TEXT_MAX / 2]; // of the last failure
     bool is_due;

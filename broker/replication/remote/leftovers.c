@@ -6,7 +6,8 @@
 
 enum {
     DELAY_MS = 20000, // the reaper deletes most topics within this time
-    CHECK_MS = 30000,
+    CHECK_MS = 30000, // and a tenth of the time for which the finding has not changed
+    CHECK_MS_MAX = 600000,
     CHECKS_MAX = 20, // after so many emptied folders, one list of the prefix is cheaper
     PERIOD_MS = 24 * 60 * 60 * 1000, // for uploads that end after the deletion of their topic
     PAUSE_MS_PER_OBJECT = 10         // between two lists, which bounds their cost
@@ -44,7 +45,8 @@ static void begin(struct kremote *r, enum err (*run)(struct ktransfer *t),
 {
     struct kleftovers *x = &r->leftovers;
     x->is_busy = true;
-    x->next_check = mono_add_ms(r->env->now, CHECK_MS);
+    int64_t pause_ms = CHECK_MS + mono_diff_ms(r->env->now, x->changed) / 10;
+    x->next_check = mono_add_ms(r->env->now, pause_ms < CHECK_MS_MAX ? pause_ms : CHECK_MS_MAX);
     x->transfer = (struct ktransfer){.kind = KTRANSFER_OTHER, .run = run, .done = done, .owner = r};
     ktransfer_begin(&r->transfers, &x->transfer);
 }
@@ -107,6 +109,10 @@ static void on_checked(struct ktransfer *t)
     if (x->emptied == CHECKS_MAX) {
         x->next_list = x->not_before = r->env->now;
     }
+    if (x->emptied) {
+        x->changed = r->env->now;
+        x->next_check = mono_add_ms(r->env->now, CHECK_MS);
+    }
     keep_leftovers(r, x->emptied);
 }
 
@@ -150,6 +156,7 @@ void kleftovers_run(struct kremote *r)
         begin(r, check, on_checked);
     } else {
         x->next_list = mono_add_ms(r->env->now, PERIOD_MS);
+        x->changed = r->env->now;
         kinventory_init(&x->listed, r->conf->prefix, r->env->seed);
         begin(r, list, on_listed);
     }

@@ -26,6 +26,7 @@ struct kleftovers {
     size_t emptied;           // folders at the start of `found`
     bool is_in_charge, is_busy;
     struct mono next_list, next_check;
+    struct mono changed;    // when the last list began, or a folder was found empty
     struct mono not_before; // of the next list
     struct ktimer timer;
 };

@@ -21,7 +21,7 @@ struct ktier_pass {
     struct kstore_task task; // first
     struct kwork work;
     struct kreplica_tier *tier; // NULL: the role has ended
-    int64_t start, first_kept, copied_end, stable, damaged_base, roll_ms;
+    int64_t start, first_kept, copied_end, offload_end, stable, damaged_base, roll_ms;
     bool is_full, may_copy, is_only_replica;
     struct ktier_policy policy;
 
@@ -140,7 +140,7 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
         x->work.error = KERR_OFFSET_OUT_OF_RANGE;
     }
     x->was_busy = plog_state(log).has_expired;
-    x->was_busy |= plog_offload(log, x->copied_end, x->is_full, x->roll_ms, task->now) == ERR_BUSY;
+    x->was_busy |= plog_offload(log, x->offload_end, x->is_full, x->roll_ms, task->now) == ERR_BUSY;
     int64_t local_start = plog_state(log).local_start;
     int64_t next = x->copied_end > local_start ? x->copied_end : local_start;
     x->err = plog_backlog_of(log, next, task->now, &x->backlog);
@@ -261,6 +261,8 @@ static void begin_pass(struct kreplica_tier *t, bool may_copy)
                              .may_copy = may_copy && wants_copies(p) && !t->copy.change,
                              .is_only_replica = p->core.replicas_n == 1,
                              .policy = policy_of(&p->topic->conf)};
+    // The list says nothing about another store, or about one whose objects others may delete.
+    x->offload_end = rm->remote->owner.state == KOWNER_OURS ? x->copied_end : r.local_start;
     x->work.removal = kreplica_removal(p, KREMOVAL_REMOTE_RETENTION, 0);
     x->work.removal.bound = ktier_list_start(r.list, r.epochs);
     x->start = may_expire(t) ? ktier_expire(&r, &x->policy) : -1;

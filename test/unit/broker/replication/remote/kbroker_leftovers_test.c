@@ -11,7 +11,7 @@
 
 #include "broker/replication/remote/remote.h"
 #include "broker/server/parts.h"
-#include "test/support/kbroker_rig.h"
+#include "test/support/kloopback.h"
 
 #define ID      "dAAAAAAAAAAAAAAAAAAAAA" // of the topic t
 #define FOLDER  "t-" ID "/"
@@ -19,44 +19,14 @@
 #define BACKUPS ".reeve/partitions/" ID "/"
 #define BACKUP  BACKUPS "0/state"
 
-enum { PORT = 9092, STEP_MS = 500, MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
+enum { MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
 
 static struct krig *r;
-static uint32_t other_end[FAKE_CONNS];
-
-// The broker is its own client for __remote_log_metadata.
-static bool carry(void)
-{
-    uint32_t out = krig_dialed(r, PORT);
-    if (out) {
-        other_end[out] = krig_connect(r);
-        other_end[other_end[out]] = out;
-    }
-    bool is_busy = out != 0;
-    for (uint32_t from = 1; from < FAKE_CONNS; from++) {
-        struct fake_conn *c = &r->f->net.conns[from];
-        uint32_t to = other_end[from];
-        if (to && (c->closing || krig_is_closed(r, to))) {
-            other_end[from] = other_end[to] = 0;
-            krig_vanish(r, from);
-            krig_vanish(r, to);
-        } else if (to && c->read < c->sent.n && !r->f->net.conns[to].paused) {
-            krig_bytes(r, to, slice_skip(buf_slice(&c->sent), c->read));
-            c->read = c->sent.n;
-            is_busy = true;
-        }
-    }
-    krig_turn(r);
-    return is_busy;
-}
+static struct kloopback loopback;
 
 static void pass_a_minute(void)
 {
-    for (int ms = 0; ms < MINUTE_MS; ms += STEP_MS) {
-        krig_pass_ms(r, STEP_MS);
-        while (carry()) {
-        }
-    }
+    kloopback_pass_ms(&loopback, MINUTE_MS);
 }
 
 static struct kbucket_call *bucket(void)
@@ -114,8 +84,8 @@ static void tell_snapshot_without_topic(void)
 
 static void begin(struct krig *rig)
 {
-    memset(other_end, 0, sizeof(other_end));
     r = rig;
+    loopback = (struct kloopback){.rig = r};
     assert_int_equal(r->f->ops.make_dir(&r->f->env, "/store"), ERR_OK);
     krig_topic(r, KTIER_TOPIC, 1);
     tell_topic();
@@ -160,7 +130,8 @@ static void test_after_a_snapshot_they_are_named_until_the_operator_deletes_them
     assert_true(has_object(SEGMENT));
     assert_true(status_names(FOLDER));
 
-    put_object(FOLDER "README"); // `tier verify` does not list it
+    put_object(".reeve/backup/points/" ID); // the restore points belong to no topic
+    put_object(FOLDER "README");            // `tier verify` does not list it
     assert_int_equal(kbucket_delete(bucket(), SEGMENT), ERR_OK);
     pass_a_minute();
     assert_false(status_names(""));
@@ -204,8 +175,9 @@ static void test_after_a_start_without_the_topic_they_are_named_until_it_returns
 {
     (void)state;
     krig_crash(r, false);
-    memset(other_end, 0, sizeof(other_end));
+    loopback = (struct kloopback){.rig = r};
     krig_topic(r, KTIER_TOPIC, 1);
+    kloopback_pass_ms(&loopback, 2LL * MINUTE_MS); // it watches for a running original
     pass_a_minute();
     assert_true(has_object(SEGMENT));
     assert_true(status_names(FOLDER));
