@@ -57,6 +57,7 @@ void kremote_fini(struct kremote *r)
     kholds_fini(&r->holds);
     kplaces_fini(&r->places);
     kcache_fini(&r->cache);
+    kabandoned_fini(r);
     kleftovers_fini(r);
     kreaper_fini(r);
     kowner_fini(r);
@@ -95,6 +96,8 @@ void kremote_run(struct kremote *r)
         kreaper_run(r);
         kowner_run(r);
         kleftovers_run(r);
+        kabandoned_run(r);
+        ktransfers_run(&r->transfers);
         kcache_run(&r->cache);
     }
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/metadata/metadata.h"
+#include "broker/replication/remote/abandoned.h"
 #include "broker/replication/remote/cache.h"
 #include "broker/replication/remote/feed.h"
 #include "broker/replication/remote/holds.h"
@@ -38,6 +39,7 @@ struct kremote {
     struct kholds holds;
     char backup_trouble[KBUCKET_WHY_MAX]; // why the last round has failed here; "": it has not
     struct kleftovers leftovers;
+    struct kabandoned abandoned;
     struct kcache cache;
     struct kplaces places;
     struct ktrouble troubles[KTROUBLE_KINDS];
