@@ -1,29 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """`reeve kafka tier restore` and `verify`, the backup of a cluster, and the owner of a prefix."""
-import base64
 import contextlib
 import json
 import os
 import shutil
 import subprocess
-import time
 import types
 
 import kclient
 import kshell
 import logins
+import points
 import pytest
 import stores
 from cluster import ZOOKEEPER
+from points import ALIVE, COMPACTED, OWNER, PACKS, PLAIN, POINTS, long_ago, moved, names_in
+from points import wait_all_saved as wait_saved
 from smalldisk import SmallDisk
-from tiered import INDEXES, LOG, MANIFEST, METADATA_TOPIC, Log, TieredCluster, start_of
+from tiered import INDEXES, LOG, MANIFEST, METADATA_TOPIC, TieredCluster, start_of
 
 NO, PREFIXED = 1, 4
 SETTINGS = {"remote.log.backup.max.lag.ms": 100, "auto.create.topics.enable": "false",
             **logins.AUTHORIZER, "super.users": "User:ANONYMOUS"}
-PLAIN = {"remote.storage.enable": None, "local.retention.bytes": None, "retention.ms": None}
-COMPACTED = {**PLAIN, "cleanup.policy": "compact"}
-OWNER, ALIVE = ".reeve/owner", ".reeve/alive"
+SHORT_HISTORY = {"remote.log.backup.retention.ms": 1000}
 
 
 def cluster(folder, store, nodes=1, **settings):
@@ -39,31 +38,8 @@ def findings(c):
     return {f["kind"] for f in json.loads(shell(c).run("status", "--json").stdout)["findings"]}
 
 
-def wait_saved(c):
-    """Waits until all backups are newer than this call."""
-    def are_newer():
-        passed_ms = (time.monotonic() - began) * 1000
-        shown.update(json.loads(shell(c).run("tier", "status", "--json").stdout))
-        lags = [*(b["metadata_backup_lag_ms"] for b in shown["brokers"]),
-                *(t["tier"]["backup_lag_ms"] for t in shown["topics"] if t["tier"])]
-        return all(lag is None or lag < passed_ms for lag in lags) and any(
-            lag is not None for lag in lags)
-
-    began, shown = time.monotonic(), {}
-    c.wait(are_newer, lambda: shown)
-
-
-def moved(log, c):
-    """The same partition in another cluster."""
-    new = Log(c, log.topic)
-    new.records, new.written = dict(log.records), log.written
-    return new
-
-
 def restore(c, *args, code=0):
-    done = shell(c).run("tier", "restore", "--yes", "--json", *args)
-    assert done.returncode == code, (done, c.logs())
-    report = json.loads(done.stdout)
+    report = points.restore(c, *args, code=code)
     report["states"] = {t["name"]: t["state"] for t in report["topics"]}
     return report
 
@@ -79,9 +55,7 @@ def lost(tmp_path_factory):
     store = stores.Folder(folder / "bucket")
     with cluster(folder, store, 2, **{"log.retention.ms": -1}) as c:
         client = kclient.Client(c.start().wait_brokers_known().brokers)
-        orders = c.topic("orders", {"max.message.bytes": 5000}).fill(21)
-        orders.wait_offloaded()  # or else one piece of the backup may have all records
-        orders.fill(14)
+        orders = c.topic("orders", {"max.message.bytes": 5000}).fill(35)
         prices = c.topic("prices", {**COMPACTED, "min.cleanable.dirty.ratio": 1}).fill(5, key=b"k")
         clicks = c.topic("clicks", PLAIN).fill(5)
         client.ask_group("offset_commit", 7, "billing", topics=[{"name": "orders", "partitions": [
@@ -97,31 +71,16 @@ def lost(tmp_path_factory):
         client.set_quota({"user": "alice"}, 1234)
         client.set_password("alice", b"s" * 32)
         orders.wait_offloaded()
-        pieces = f".reeve/partitions/{orders.objects()[0].split('/')[0][-22:]}/0/0"
-        c.wait(lambda: all(start_of(n) >= 20 for n in store.names() if n.startswith(pieces)),
+        c.wait(lambda: (points.saved(orders) or {}).get("log", {}).get("floor") == 30,
                "only the segments have the first records")
         wait_saved(c)
+        for name in names_in(store, POINTS)[:-1]:  # a test that removes an object needs the newest
+            store.delete(name)
+        prices_packs = points.packs_of(prices)
         ids = {log.topic: client.topic_id(log.topic) for log in (orders, prices, clicks)}
         acls = shell(c).json("acl", "list")
     return types.SimpleNamespace(objects=contents(store), orders=orders, prices=prices, ids=ids,
-                                 acls=acls)
-
-
-def crc32c(data):
-    value = 0xffffffff
-    for byte in data:
-        value ^= byte
-        for _ in range(8):
-            value = value >> 1 ^ 0x82f63b78 * (value & 1)
-    return value ^ 0xffffffff
-
-
-def long_ago(claim):
-    """The same claim an hour earlier and with a short lease, so that a restore need not wait."""
-    fields = dict(line.split("=", 1) for line in claim.decode().splitlines()[:-1])
-    fields.update({"written.ms": int(fields["written.ms"]) - 3600_000, "lease.ms": 1})
-    text = "".join(f"{key}={value}\n" for key, value in fields.items()).encode()
-    return text + f"crc32c={crc32c(text)}\n".encode()
+                                 acls=acls, prices_packs=prices_packs)
 
 
 @pytest.fixture
@@ -171,7 +130,7 @@ def test_a_cluster_returns_from_its_bucket(lost, bucket, tmp_path):
         wait_saved(c)
         assert [g["is_owner"] for g in sh.json("tier", "restore", "--list")["generations"]] == [
             True, False]
-        assert all(bucket.get(n) == data for n, data in before.items() if "/cluster/" in n)
+        assert all(bucket.get(n) == data for n, data in before.items() if POINTS in n)
         sh.ok("tier", "verify", "--read")
         c.stop()
 
@@ -195,7 +154,8 @@ def test_a_restore_that_fails_is_repeated(lost, bucket, tmp_path):
         report = restore(c, "--force", code=NO)
         assert "another topic has its name" in report["failures"][0]
         c.wait(lambda: "restore_unfinished" not in findings(c), "the restore has ended")
-        assert len(shell(c).json("tier", "verify")["strays"]) == 1
+        wait_saved(c)
+        assert ["topic prices" in s for s in shell(c).json("tier", "verify")["strays"]] == [True]
 
         shell(c).ok("topic", "delete", "prices", "--yes")
         assert "no topic typo" in shell(c).fails(NO, "tier", "restore", "typo", "--yes")
@@ -243,14 +203,14 @@ def test_verify_names_each_fault(tmp_path):
         assert "no other cluster" in shell(c).fails(NO, "tier", "restore", "--yes")
         assert [(r["TOPIC"], r["SEGMENTS"], r["FAULTS"])
                 for r in shell(c).table("tier", "verify", "--read")] == [("orders", "3", "0")]
-        piece = max(n for n in store.names() if n.startswith(".reeve/") and n.endswith(LOG))
+        piece = points.packs_of(log)[-1]
         for name in log.objects(LOG)[1], log.objects(INDEXES)[1], log.objects(MANIFEST)[1], piece:
             data = store.get(name)
             store.delete(name)
             assert [name in fault for fault in faults("orders")] == [True]
             store.put(name, data[:-1] + bytes([data[-1] ^ 1]))
             assert [name in fault for fault in faults("orders", "--read")] == [True]
-            store.put(name, data[:-1] if name.endswith(LOG) else b"")
+            store.put(name, data[:-1] if name.endswith(LOG) or name == piece else b"")
             assert [name in fault for fault in faults("orders")] == [True]
             store.put(name, data)
         stray = log.objects(LOG)[0].replace("0" * 20, "9".zfill(20))
@@ -319,16 +279,15 @@ def test_the_backup_catches_up_after_an_outage(tmp_path):
     with stores.FaultyS3(tmp_path / "store") as store, cluster(tmp_path, store) as c:
         client = c.start().topic("orders").fill(5).client
         wait_saved(c)
-        (name,) = (n for n in store.names() if n.endswith("/metadata"))
-        with store.failing(stores.FULL, lambda _, key: "/cluster/" in key):
+        with store.failing(stores.FULL, lambda _, key: POINTS in key):
             client.create("later")
             c.wait(lambda: "cluster_backup_fails" in findings(c), "the status tells")
-        c.wait(lambda: b"later" in store.get(name), "it is saved")
+        c.wait(lambda: b"later" in points.newest(store)["cluster"], "it is saved")
         c.wait(lambda: "cluster_backup_fails" not in findings(c), "the finding ends")
-        store.delete(name)
-        c.wait(lambda: name in store.names(), "a lost object is written again")
-        store.flip(name, 20)
-        c.wait(lambda: name in shell(c).run("tier", "verify").stdout.decode(), "verify names it")
+        with store.failing(stores.FULL, lambda _, key: POINTS in key):
+            name = max(names_in(store, POINTS))
+            store.flip(name, 20)
+            assert name in shell(c).run("tier", "verify").stdout.decode()
         lists = store.seen().count(("LIST", ""))
         with (store.failing(stores.HANG, lambda method, _: method == "LIST"),
               shell(c).start("tier", "verify") as check):
@@ -342,7 +301,6 @@ def test_a_cluster_is_lost_during_its_restore_and_again_after_it(lost, bucket, t
     with cluster(tmp_path / "second", bucket) as c:
         kclient.Client(c.start().brokers).create("orders")
         first = restore(c, code=NO)["generation"]
-        wait_saved(c)
     with cluster(tmp_path / "third", bucket) as c:
         assert first in shell(c.start()).fails(NO, "tier", "restore", "--yes")
         restore(c, "--from", first)
@@ -440,12 +398,11 @@ def test_a_broker_that_is_down_gets_its_replicas(lost, bucket, tmp_path):
 @pytest.mark.parametrize("victim", ["command", "brokers"])
 def test_a_restore_is_killed_halfway(lost, tmp_path, victim):
     def is_piece(method, key):
-        return method == "GET" and f"/partitions/{prices}/" in key and key.endswith(LOG)
+        return method == "GET" and key in lost.prices_packs
 
     def downloads():
         return sum(is_piece(*request) for request in store.seen())
 
-    prices = base64.urlsafe_b64encode(lost.ids["prices"]).decode()[:22]
     with stores.FaultyS3(tmp_path / "store") as store, cluster(tmp_path, store, 2) as c:
         for name, data in lost.objects.items():
             store.put(name, data)
@@ -453,14 +410,14 @@ def test_a_restore_is_killed_halfway(lost, tmp_path, victim):
         c.start().wait_brokers_known()
         with store.failing(stores.HANG, is_piece):
             with shell(c).start("tier", "restore", "--yes") as command:
-                c.wait(lambda: downloads() and {("orders", 0), ("clicks", 0)} <= set(
-                    c.nodes[0].partitions()), "only one topic is left")
+                c.wait(lambda: downloads() and ("clicks", 0) in c.nodes[0].partitions(),
+                       "only the topics with records are left")
                 command.kill()
             if victim == "brokers":
                 c.kill()
         c.start([n for n in c.nodes if not n.alive()]).wait_brokers_known()
         report = restore(c)
-        assert report["states"]["orders"] == "present"
+        assert report["states"]["clicks"] == "present"
         assert any("records of clicks" in loss for loss in report["losses"])
         check_returned(lost, c)
 
@@ -538,7 +495,8 @@ def test_a_topic_with_more_partitions_than_one_transaction_takes(tmp_path):
 @pytest.mark.long
 def test_a_deletion_outlasts_the_crash_of_all_replicas(tmp_path):
     store = stores.Folder(tmp_path / "bucket")
-    with cluster(tmp_path, store, 2, **{"rlmm.config.remote.log.metadata.topic.min.isr": 2}) as c:
+    with cluster(tmp_path, store, 2, **{"rlmm.config.remote.log.metadata.topic.min.isr": 2},
+                 **SHORT_HISTORY) as c:
         log = c.start().wait_brokers_known().topic("orders", replicas=[1]).fill(25)
         log.wait_offloaded()
         c.nodes[1].stop()  # so that the deletion cannot be recorded
@@ -548,12 +506,13 @@ def test_a_deletion_outlasts_the_crash_of_all_replicas(tmp_path):
         assert log.objects()
         c.start()
         log.wait_remote()
-        c.wait(lambda: not any("/partitions/" in n for n in store.names()), "its backup is gone")
+        c.wait(lambda: not names_in(store, PACKS), "its backup is gone")
 
 
 @pytest.mark.long
 def test_the_deletion_of_a_topic_ends_with_the_lease(tmp_path):
-    with stores.FaultyS3(tmp_path / "store") as store, cluster(tmp_path, store) as c:
+    with (stores.FaultyS3(tmp_path / "store") as store,
+          cluster(tmp_path, store, **SHORT_HISTORY) as c):
         log = c.start().topic("orders").fill(205)
         log.wait_offloaded()
         claim = store.get(OWNER)

@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`reeve kafka tier restore` with a choice of points: earlier times, deleted topics, other names,
+drills, and copies of the bucket that lack objects."""
+import json
+import types
+
+import kclient
+import kshell
+import points
+import pytest
+import releases
+import stores
+from points import COMPACTED, PLAIN, copy_of, empty_cluster, moved, restore, restored, wait_saved
+from tiered import LATEST, MANIFEST, Log, TieredCluster
+
+NO, USAGE = 1, 2
+FROM_THE_LAST = {"follower.fetch.last.tiered.offset.enable": "true"}
+
+
+def shell(c):
+    return kshell.Shell(c.addresses)
+
+
+def refusal(c, *args, code=NO):
+    return shell(c).fails(code, "tier", "restore", "--yes", *args)
+
+
+def states(report):
+    return {t["name"]: t["state"] for t in report["topics"]}
+
+
+def as_it_is(log, c=None, name=None):
+    """Its present records, in another cluster or under another name."""
+    copy = Log(c or log.cluster, name or log.topic)
+    copy.records, copy.written = dict(log.records), log.written
+    return copy
+
+
+def save(c):
+    """Returns the newest point when it has all that was done before."""
+    points.wait_all_saved(c)
+    return points.newest(c.store)
+
+
+def check_exactly(log):
+    log.check()
+    assert log.offset(LATEST) == len(log.records)
+
+
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    """A running cluster. Its topics and a group's offset have grown since the point `early`."""
+    folder = tmp_path_factory.mktemp("original")
+    with empty_cluster(folder, stores.Folder(folder / "bucket"), 2) as c:
+        logs = [c.topic("orders").fill(25), c.topic("late"),
+                c.topic("prices", {**COMPACTED, "min.cleanable.dirty.ratio": 1}).fill(3, key=b"k")]
+        logs[0].wait_offloaded()
+        logs[0].client.commit("billing", "orders", 12)
+        early, before = save(c), [as_it_is(log) for log in logs]
+        for log, count in zip(logs, (20, 15, 2), strict=True):
+            log.fill(count, key=b"k")
+        logs[0].client.commit("billing", "orders", 40)
+        logs[0].wait_offloaded()
+        logs[1].wait_offloaded()
+        wait_saved(*logs)
+        save(c)
+        yield types.SimpleNamespace(c=c, logs=logs, before=before, early=early)
+        c.stop()
+
+
+def test_a_cluster_returns_to_an_earlier_time_and_stays_there(original, tmp_path):
+    bucket, early = copy_of(original.c.store, tmp_path), original.early
+    with empty_cluster(tmp_path, bucket, 2, **FROM_THE_LAST) as c:
+        listed = shell(c).json("tier", "restore", "--points")["points"]
+        assert len(listed) == len(points.names_in(bucket, points.POINTS))
+        assert "the oldest is point" in refusal(c, "--at", listed[0]["saved_at"] - 1)
+        assert "there is no point 99999" in refusal(c, "--point", 99999)
+
+        kclient.Client(c.brokers).create("orders")
+        report = restore(c, "--at", early["time_ms"], code=NO)
+        assert states(report) == {"late": "restored", "orders": "failed", "prices": "restored"}
+        assert "has not ended" in refusal(c, "--at", "now")
+        shell(c).ok("topic", "delete", "orders", "--yes")
+        c.wait(lambda: all(("orders", 0) not in n.partitions() for n in c.brokers), "it is gone")
+        assert restore(c)["point"] == early["round"]
+
+        logs = [moved(log, c) for log in original.before]
+        assert logs[0].client.committed("billing", "orders") == 12
+        assert logs[0].client.topic_id("orders") == original.logs[0].client.topic_id("orders")
+        for log in logs:
+            check_exactly(log)
+        logs[0].fill(30).wait_offloaded()
+        save(c)
+    with restored(tmp_path, copy_of(bucket, tmp_path)) as c:
+        for log in logs:
+            check_exactly(moved(log, c))
+
+
+def test_a_topic_is_copied_under_another_name(original):
+    c, orders, at = original.c, original.logs[0], original.early["time_ms"]
+    assert "--as" in refusal(c, "orders", "--at", at)
+    assert "exactly one" in refusal(c, "orders", "prices", "--as", "both", code=USAGE)
+    assert "another topic" in restore(c, "orders", "--as", "prices", code=NO)["failures"][0]
+    for state in "restored", "present":
+        assert states(restore(c, "orders", "--at", at, "--as", "copy")) == {"copy": state}
+    copy, first_id = as_it_is(original.before[0], name="copy"), orders.client.topic_id("copy")
+    assert copy.client.committed("billing", "copy") == 12
+    assert copy.client.committed("billing", "orders") == 40
+    copy.wait_offloaded()
+    check_exactly(copy)
+    check_exactly(orders)
+
+    shell(c).ok("topic", "delete", "copy", "--yes")
+    c.wait(lambda: not any(map(copy.local, c.nodes)), "it is gone")
+    restore(c, "orders", "--at", at, "--as", "copy")
+    assert orders.client.topic_id("copy") not in (first_id, orders.client.topic_id("orders"))
+    check_exactly(copy)
+
+
+def test_a_deleted_topic_returns_with_its_segments_and_offsets(tmp_path):
+    with empty_cluster(tmp_path, stores.Folder(tmp_path / "bucket"), 2) as c:
+        log, other = c.topic("orders").fill(5), c.topic("other", PLAIN)
+        client, old_id = log.client, log.client.topic_id("orders")
+        for name, commits in ("lost", False), ("kept", True):
+            me = client.producer(name)
+            log.fill(8, me).end(me, commits)
+        log.fill(12).delete_records(3)
+        log.wait_offloaded()
+        client.commit("billing", "orders", 7)
+        wait_saved(log, start=3)
+        save(c)
+        shell(c).ok("topic", "delete", "orders", "--yes")
+        client.join("consumer", "billing", other.topic)
+        c.wait(lambda: [t["name"] for t in shell(c).json("tier", "restore", "--points")[
+            "dropped_topics"]] == ["orders"], "the points know of the deletion")
+        assert "the last one that has it" in refusal(c, "orders", "--at", "now")
+
+        assert states(restore(c, "orders")) == {"orders": "restored"}
+        assert all(len(n.partitions()["orders", 0]["isr_nodes"]) == 2 for n in [log.leader()])
+        assert client.topic_id("orders") != old_id
+        assert client.committed("billing", "orders") == 7
+        log.check(3)
+        log.wait_offloaded()
+        log.check(3)
+        save(c)
+        assert shell(c).json("tier", "verify", "--read")["strays"] == []
+
+
+def test_a_drill_writes_nothing_beside_the_running_original(tmp_path):
+    with (stores.FaultyS3(tmp_path / "store") as store, stores.FaultyS3(tmp_path / "store") as view,
+          view.failing(stores.REFUSE, lambda method, _: method not in ("GET", "LIST")),
+          empty_cluster(tmp_path, store) as a, empty_cluster(tmp_path, view) as b):
+        log = a.topic("orders").fill(25)
+        log.wait_offloaded()
+        a.topic("prices", COMPACTED).fill(2, key=b"k")
+        log.client.commit("billing", "orders", 12)
+        save(a)
+        kclient.Client(b.brokers).create("prices")
+        first, drill = restore(b, "--read-only", code=NO), moved(log, b)
+        log.fill(20)
+        wait_saved(log)
+        shell(b).ok("topic", "delete", "prices", "--yes")
+        b.wait(lambda: ("prices", 0) not in b.nodes[0].partitions(), "it is gone")
+        assert restore(b, "--read-only")["point"] == first["point"]
+        check_exactly(drill.fill(1))
+        assert drill.client.committed("billing", "orders") == 12
+        assert restore(b, "--read-only", "--dry-run")["point"] > first["point"]
+        shell(b).ok("topic", "delete", "orders", "--yes")
+        b.stop()
+        assert {method for method, _ in view.seen()} == {"GET", "LIST"}
+        log.check()
+
+
+def test_a_copy_that_lacks_objects_restores_to_its_newest_complete_point(original, tmp_path):
+    bucket, (orders, late, _) = copy_of(original.c.store, tmp_path), original.logs
+    bucket.delete(late.objects(MANIFEST)[0])
+    newest = points.newest(bucket)["round"]
+    with empty_cluster(tmp_path, bucket) as c:
+        assert restore(c, "orders", "--dry-run")["point"] == newest
+        done = shell(c).run("tier", "restore", "--dry-run", "--json")
+        report = json.loads(done.stdout)
+        assert original.early["round"] <= report["point"] == newest - report["skipped_points"]
+        assert "WARNING" in done.stderr.decode()
+        assert f"--point {newest} --force" in report["losses"][0]
+
+        bucket.flip(max(points.names_in(bucket, points.POINTS)), 20)
+        assert "is damaged" in refusal(c, "--point", newest)
+        assert restore(c, "orders", "--dry-run")["skipped_points"] == 1
+        bucket.flip(max(points.names_in(bucket, points.POINTS)), 20)
+
+        report = restore(c, "--point", newest, "--force")
+        assert any("late-0" in loss and "0 to 9" in loss for loss in report["losses"])
+        moved(late, c).check(10)
+        check_exactly(moved(orders, c))
+
+
+@pytest.mark.long
+def test_only_the_gaps_of_the_restored_topics_are_reported(tmp_path):
+    store = stores.Folder(tmp_path / "bucket")
+    with TieredCluster(tmp_path, ["broker,controller", "broker"], {
+            **points.QUICK_ROUNDS, "offsets.topic.replication.factor": 2,
+            "broker.session.timeout.ms": 2000}, store) as c:
+        up, down = (c.start([n for n in c.nodes if not n.alive()]).wait_brokers_known().topic(
+            name, replicas=[i]).fill(5) for name, i in (("up", 1), ("down", 2)))
+        wait_saved(up, down)
+        c.nodes[1].kill()
+        wait_saved(up.fill(2))
+    with empty_cluster(tmp_path, copy_of(store, tmp_path)) as c:
+        assert not any("down" in gap for gap in restore(c, "up", "--dry-run")["gaps"])
+        report = restore(c)
+        assert any("down-0" in gap for gap in report["gaps"])
+        assert any("down-0" in loss for loss in report["losses"])
+        assert restore(c, "--dry-run", "--point", report["point_without_gaps"])["gaps"] == []
+        check_exactly(moved(up, c))
+        check_exactly(moved(down, c))
+
+
+@pytest.mark.long
+def test_a_bucket_and_brokers_of_an_earlier_release(tmp_path):
+    def cluster(name, store):
+        return TieredCluster(tmp_path / name, ["broker,controller"], points.QUICK_ROUNDS, store)
+
+    with cluster("a", stores.Folder(tmp_path / "bucket")) as a:
+        a.start(program=releases.V0_3)
+        logs = [a.topic("orders").fill(35), a.topic("prices", COMPACTED).fill(1, key=b"k")]
+        logs[0].wait_offloaded()
+        logs[0].client.commit("billing", "orders", 12)
+        points.wait_all_saved(a)
+    for program in releases.V0_3, releases.REEVE:
+        with cluster(program, copy_of(a.store, tmp_path)) as c:
+            c.start(program=program)
+            why = "no restore points" if program == releases.REEVE else "needs brokers of a release"
+            assert why in refusal(c, "--at", "now")
+            report = restore(c)
+            assert (report["point"], report["losses"]) == (None, [])
+            assert kclient.Client(c.brokers).committed("billing", "orders") == 12
+            for log in logs:
+                check_exactly(moved(log, c))
+            points.wait_all_saved(c)
+            shell(c).ok("tier", "verify", "--read")
