@@ -69,7 +69,7 @@ static enum err read_round(struct look *l, size_t last, struct arena *mem)
 }
 
 // The oldest kept point is the one that was the newest a whole retention period ago. If it is
-// damaged, an earlier one takes its place. Without one nothing is deleted, until a later one is due.
+// damaged, an earlier one takes its place. Without one nothing is deleted, until the next is due.
 static enum err find_oldest(struct look *l, struct arena *mem)
 {
     const struct kpoint_name *v = l->all.points;

@@ -75,6 +75,16 @@ static void on_task(struct kstore_task *t)
     }
 }
 
+// The owner of an idle log has no work that would tell it the new size.
+static void on_work(struct kstore_task *t, struct kwork *w)
+{
+    (void)t;
+    if (w->state.segments && w->state.end == w->log->state.end) {
+        w->log->state.bytes = w->state.bytes;
+        w->log->state.segments = w->state.segments;
+    }
+}
+
 static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct kstore_task *t))
 {
     struct kcleaner *c = &s->cleaner;
@@ -84,6 +94,7 @@ static void put_task(struct kstore *s, void (*run)(struct kstore *s, struct ksto
                                    .owner = s,
                                    .run = run,
                                    .is_short = run == begin,
+                                   .on_work = on_work,
                                    .done = on_task};
     kstore_put(s, &c->task);
 }

@@ -78,6 +78,21 @@ static const struct backup_partition *partition_at(size_t i)
     return kpoint_partition(point_at(i), &(struct kmsg_uuid){"t"}, 0);
 }
 
+static bool bucket_has(const char *value)
+{
+    struct buf bytes = {0};
+    for (size_t i = 0; i < all.packs_n; i++) {
+        const char *name = kpoint_pack_fmt(&mem, "", all.packs[i].round, all.packs[i].nonce);
+        assert_int_equal(kbucket_get(bucket(), name, 1 << 20, &bytes), ERR_OK);
+    }
+    bool has = false;
+    for (size_t i = 0; i < bytes.n; i++) {
+        has |= slice_has_prefix(slice_skip(buf_slice(&bytes), i), slice_str(value));
+    }
+    buf_fini(&bytes);
+    return has;
+}
+
 static void tell_topic(const char *is_enabled)
 {
     struct kcluster_setting x = {SLICE_LIT("remote.log.backup.enable"), slice_str(is_enabled)};
@@ -184,6 +199,32 @@ static void test_a_topic_that_opts_out_leaves_after_the_retention(void **state)
     assert_int_equal(kholds_start(&r->b->remote, (uint8_t[16]){"t"}, 0, false), INT64_MAX);
 }
 
+// The log is idle when it is compacted, so no append tells the replica its new size.
+static void test_an_erased_value_leaves_the_bucket_and_then_all_rests(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting settings[] = {
+        {SLICE_LIT("cleanup.policy"), SLICE_LIT("compact")},
+        {SLICE_LIT("min.compaction.lag.ms"), SLICE_LIT("20000")},
+        {SLICE_LIT("min.cleanable.dirty.ratio"), SLICE_LIT("0.01")},
+        {SLICE_LIT("segment.ms"), SLICE_LIT("1000")}};
+    krig_topic_with(
+        r, &(struct kcluster_topic){
+               .name = SLICE_LIT("c"), .partitions_n = 1, .settings = settings, .settings_n = 4});
+    static const char *const values[] = {"personal", "erased", "active"};
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(krig_produce_keyed(r, client, "c", "k", values[i])->error_code, KERR_NONE);
+        pass_s(4);
+    }
+    assert_true(bucket_has("personal"));
+    pass_s(40 + 2 * RETENTION_S + RETENTION_S / 4);
+    assert_false(bucket_has("personal"));
+    assert_true(bucket_has("active"));
+    int64_t round = all.points[all.points_n - 1].round;
+    pass_s(3 * RETENTION_S);
+    assert_int_equal(all.points[all.points_n - 1].round, round);
+}
+
 static void test_a_topic_that_vanishes_without_evidence_stays(void **state)
 {
     (void)state;
@@ -222,6 +263,7 @@ int main(void)
         TEST(test_objects_that_something_else_has_deleted_are_written_again),
         TEST(test_damaged_points_cost_no_pack),
         TEST(test_a_topic_that_opts_out_leaves_after_the_retention),
+        TEST(test_an_erased_value_leaves_the_bucket_and_then_all_rests),
         TEST(test_a_topic_that_vanishes_without_evidence_stays),
         TEST(test_a_broker_that_stops_saves_its_last_record_and_takes_no_other),
     };
