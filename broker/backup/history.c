@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/backup/history.h"
 
+#include "broker/replication/backup/state.h"
+#include "broker/storage/tier/manifest.h"
+
 enum {
     GAPLESS_SEARCH_MAX = 240, // points, each of which is downloaded
     POINTS_MAX = 300000       // the newest; more do not fit into a response
@@ -80,9 +83,62 @@ static void add_gaps(const struct backup_point *p, struct arena *mem, struct res
     }
 }
 
-enum err khistory_choose(const struct karchive *a, const struct restore_cluster_request *q,
-                         const struct kmsg_uuid *own, struct restore_choice *to)
+// Lowers *ms to the time at which a partition with a gap was last whole. During an upgrade, a
+// leader of an earlier release fills the gap with its own state.
+static enum err note_gap(const struct karchive *a, const struct backup_topic *t, int32_t index,
+                         int64_t *ms)
 {
+    const struct backup_partition *x = &t->partitions[index];
+    bool has_gap = x->gap == KPOINT_OFFLINE || x->gap == KPOINT_BEHIND;
+    if (!has_gap || x->saved.as_of_ms < 0 || x->saved.as_of_ms >= *ms) {
+        return ERR_OK;
+    }
+    struct arena mem = {0};
+    struct kbackup_state old = {0};
+    enum err e = kbackup_state_get(
+        a->call, ktier_backup_folder_name(&mem, a->prefix, t->id.bytes, index), &old);
+    bool is_filled = !e && old.end >= x->saved.end && old.leader_epoch >= x->log.leader_epoch &&
+                     (!a->until_ms || old.time_ms <= a->until_ms);
+    *ms = is_filled ? *ms : x->saved.as_of_ms;
+    kbackup_state_fini(&old);
+    arena_fini(&mem);
+    return e == ERR_NOTFOUND || e == ERR_MALFORMED || e == ERR_CORRUPT ? ERR_OK : e;
+}
+
+// The offsets of the point may stand for output that a partition with a gap lacks.
+static enum err find_safe_offsets(const struct karchive *a, const struct kchoice *c,
+                                  const struct kchoice_wish *wish,
+                                  struct restore_cluster_response *to)
+{
+    const struct backup_point *p = c->point;
+    const struct kpoint_name *best = NULL;
+    int64_t ms = p->time_ms;
+    enum err e = ERR_OK;
+    for (int32_t i = 0; i < p->topics_n; i++) {
+        const struct backup_topic *t = &p->topics[i];
+        int32_t n = kchoice_wants(wish, t) ? t->partitions_n : 0;
+        for (int32_t k = 0; k < n && !e; k++) {
+            e = note_gap(a, t, k, &ms);
+        }
+    }
+    for (size_t i = 0; i < c->listing.points_n && ms < p->time_ms; i++) {
+        const struct kpoint_name *name = &c->listing.points[i];
+        if (name->round < p->round && (!best || name->time_ms <= ms) &&
+            memcmp(&name->generation, &p->generation, sizeof(p->generation)) == 0) {
+            best = name;
+        }
+    }
+    if (best) {
+        to->points = kmsg_make(a->mem, &kmsg_restore_point, 1);
+        to->points[to->points_n++] = khistory_describe(best, a->mem);
+    }
+    return e;
+}
+
+enum err khistory_choose(const struct karchive *a, const struct restore_cluster_request *q,
+                         const struct kmsg_uuid *own, struct restore_cluster_response *response)
+{
+    struct restore_choice *to = &response->choice;
     struct kchoice_wish wish;
     struct kchoice c = {0};
     (void)khistory_wish_of(q, &wish);
@@ -102,6 +158,7 @@ enum err khistory_choose(const struct karchive *a, const struct restore_cluster_
         add_dropped(c.point, a->mem, to);
         add_gaps(c.point, a->mem, to);
         e = to->gap_count ? find_gapless(a, &c, to) : ERR_OK;
+        e = e ? e : find_safe_offsets(a, &c, &wish, response);
     }
     kchoice_fini(&c);
     return e;

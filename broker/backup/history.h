@@ -14,5 +14,6 @@ struct restore_point khistory_describe(const struct kpoint_name *name, struct ar
 // `own` is the generation of this cluster.
 must_check enum err khistory_choose(const struct karchive *a,
                                     const struct restore_cluster_request *q,
-                                    const struct kmsg_uuid *own, struct restore_choice *to);
+                                    const struct kmsg_uuid *own,
+                                    struct restore_cluster_response *response);
 must_check enum err khistory_list(const struct karchive *a, struct restore_cluster_response *to);

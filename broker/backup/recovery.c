@@ -136,7 +136,7 @@ static enum err run(struct ktransfer *t)
     case KSAVED_LIST:
         return karchive_list(&a, &op->response);
     case KSAVED_CHOOSE:
-        return khistory_choose(&a, q, (const struct kmsg_uuid *)op->own.id, &op->response.choice);
+        return khistory_choose(&a, q, (const struct kmsg_uuid *)op->own.id, &op->response);
     case KSAVED_POINTS:
         return khistory_list(&a, &op->response);
     case KSAVED_READ:

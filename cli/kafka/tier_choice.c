@@ -104,9 +104,10 @@ static int ask_for_point(struct krestore *r, struct restore_cluster_request q)
     if (!q.topics_n) {
         q.topics = kshell_names(r->k, 0, &q.topics_n);
     }
-    r->choice = (struct restore_choice){.point.name = q.point};
+    r->choice = (struct restore_choice){0};
     const struct restore_cluster_response *a = r->knows_points ? krestore_step(r, q, &code) : NULL;
-    r->choice = a ? a->choice : (struct restore_choice){0};
+    r->choice = a ? a->choice : r->choice;
+    r->earlier = a && a->points_n ? a->points : NULL;
     if (r->choice.point.name.n) {
         r->generation = r->choice.point.generation;
     }
@@ -427,6 +428,12 @@ static void tell(struct krestore *r)
         if (concerns(r, gap)) {
             krestore_add(r, &r->gaps, "%s", gap);
         }
+    }
+    if (r->earlier) {
+        krestore_add(r, &r->gaps,
+                     "the groups get the offsets of %s, so they read input again and skip none; "
+                     "applications with exactly-once need a point without gaps",
+                     point_text(r, r->earlier));
     }
     if (r->gaps.n) {
         out_note(&k->out, "the point has gaps, so transactions and offsets may not fit; %s%s",

@@ -99,8 +99,45 @@ static bool has_offset(const struct kmanage_group *g, struct slice topic, int32_
     return p && p->offset >= 0;
 }
 
-static void add_saved(struct run *x, const struct saved_group *g)
+static int compare_positions(const void *a, const void *b)
 {
+    const struct saved_position *x = a, *y = b;
+    int order = compare_ids(&x->topic_id, &y->topic_id);
+    return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static void sort_groups(struct saved_groups *all)
+{
+    kmanage_sort(all->groups, all->groups_n, sizeof(*all->groups));
+    for (int32_t i = 0; i < all->groups_n; i++) {
+        struct saved_group *g = &all->groups[i];
+        if (g->positions_n) {
+            qsort(g->positions, (size_t)g->positions_n, sizeof(*g->positions), compare_positions);
+        }
+    }
+}
+
+// A group without an offset, or with one below the start, may begin at the end of the log.
+static struct saved_position go_back(const struct saved_position *p, const struct saved_group *then,
+                                     int64_t start)
+{
+    const struct saved_position *old =
+        then && then->positions_n
+            ? bsearch(p, then->positions, (size_t)then->positions_n, sizeof(*p), compare_positions)
+            : NULL;
+    struct saved_position back =
+        old && old->offset >= start ? *old
+                                    : (struct saved_position){p->topic_id, p->partition,
+                                                              start > 0 ? start : 0, SLICE_LIT("")};
+    return back.offset >= 0 && back.offset < p->offset ? back : *p;
+}
+
+// `earlier` are the sorted groups of r->earlier, or NULL.
+static void add_saved(struct run *x, const struct saved_group *g,
+                      const struct saved_groups *earlier)
+{
+    const struct saved_group *then =
+        earlier ? kmanage_find(earlier->groups, earlier->groups_n, sizeof(*then), g->name) : NULL;
     struct krestore *r = x->r;
     const struct kmanage_group *is =
         kmanage_find(x->present.groups, x->present.groups_n, sizeof(*is), g->name);
@@ -119,8 +156,10 @@ static void add_saved(struct run *x, const struct saved_group *g)
         } else if (end < 0) {
             why = "the end of a partition is unknown";
         } else {
+            struct saved_position at =
+                r->earlier ? go_back(p, then, t->topic->starts[p->partition]) : *p;
             add(x,
-                (struct offset){g->name, t->topic->name, p->metadata, p->partition, p->offset,
+                (struct offset){g->name, t->topic->name, at.metadata, p->partition, at.offset,
                                 .is_share = g->is_share,
                                 .copy = t->topic->is_copy && !g->is_share ? t->topic : NULL},
                 end);
@@ -140,17 +179,23 @@ static int plan(struct run *x)
     }
     int code = CLI_OK;
     for (int32_t i = 0; i < r->saved->group_partitions && code == CLI_OK; i++) {
-        void *content;
+        void *content, *earlier = NULL;
         int64_t time_ms;
         const char *why = NULL;
-        code = krestore_read(r, i, &content, &time_ms, &why);
+        code = krestore_read(r, NULL, i, &content, &time_ms, &why);
         const struct saved_groups *all = content;
         if (code == CLI_OK && !all) {
             krestore_add(r, &r->losses, "the groups in partition %d of __consumer_offsets: %s", i,
                          why);
         }
+        if (code == CLI_OK && all && all->groups_n && r->earlier) {
+            code = krestore_read(r, r->earlier, i, &earlier, &time_ms, &why);
+        }
+        if (earlier) {
+            sort_groups(earlier);
+        }
         for (int32_t k = 0; all && k < all->groups_n; k++) {
-            add_saved(x, &all->groups[k]);
+            add_saved(x, &all->groups[k], earlier);
         }
     }
     return code;

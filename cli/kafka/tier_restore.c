@@ -55,8 +55,8 @@ static const struct restore_cluster_response *ask(struct krestore *r,
     struct restore_cluster_request *q = KSHELL_NEW(k, restore_cluster_request);
     *q = request;
     q->generation = r->generation;
-    q->point = r->choice.point.name;
-    q->until_ms = r->until_ms;
+    q->point = q->point.n ? q->point : r->choice.point.name;
+    q->until_ms = q->until_ms ? q->until_ms : r->until_ms;
     q->is_read_only = r->is_read_only;
     struct mono began = k->env->now;
     const struct restore_cluster_response *a;
@@ -86,10 +86,14 @@ const struct restore_cluster_response *krestore_step(struct krestore *r,
     return *code == CLI_OK ? a : NULL;
 }
 
-int krestore_read(struct krestore *r, int32_t object, void **content, int64_t *time_ms,
-                  const char **why)
+int krestore_read(struct krestore *r, const struct restore_point *other, int32_t object,
+                  void **content, int64_t *time_ms, const char **why)
 {
     struct restore_cluster_request q = {KSAVED_READ, .object = object};
+    if (other) {
+        q.point = other->name;
+        q.until_ms = other->time_ms;
+    }
     int code;
     const struct restore_cluster_response *a = ask(r, q, &code);
     *content = NULL;
@@ -108,7 +112,7 @@ int krestore_read(struct krestore *r, int32_t object, void **content, int64_t *t
 int krestore_read_cluster(struct krestore *r, const char **why)
 {
     void *content;
-    int code = krestore_read(r, KSAVED_CLUSTER, &content, &r->saved_ms, why);
+    int code = krestore_read(r, NULL, KSAVED_CLUSTER, &content, &r->saved_ms, why);
     r->saved = content;
     r->saved_ms = r->choice.point.name.n ? r->choice.point.time_ms : r->saved_ms;
     return code;

@@ -24,6 +24,7 @@ struct krestore_topic {
     struct kmsg_uuid id; // the same
     bool is_copy;        // that id is new
     enum krestore_state state;
+    int64_t *starts;            // like `ends`
     int64_t *ends;              // of its partitions; -1: unknown. NULL unless the topic exists
     int64_t records, backup_ms; // if it is restored: its offsets, and its oldest backup or -1
 };
@@ -44,6 +45,7 @@ struct krestore {
     struct kmsg_uuid generation;
     struct restore_choice choice; // its point has no name if an earlier release wrote the backup
     int64_t until_ms;
+    const struct restore_point *earlier; // or NULL; no restored offset is ahead of this point's
     const struct saved_cluster *saved;
     int64_t saved_ms;
     struct krestore_topic *topics; // those to restore
@@ -63,9 +65,10 @@ const char *krestore_id_text(struct krestore *r, const struct kmsg_uuid *id);
 // Has a broker carry out a step on the chosen backup. NULL: *code has the exit code.
 const struct restore_cluster_response *krestore_step(struct krestore *r,
                                                      struct restore_cluster_request q, int *code);
-// Gets an object of the backup. *content is NULL if it is missing or damaged, and *why says so.
-int krestore_read(struct krestore *r, int32_t object, void **content, int64_t *time_ms,
-                  const char **why);
+// Gets an object of the backup, or of the `other` point if that is not NULL. *content is NULL if it
+// is missing or damaged, and *why says so.
+int krestore_read(struct krestore *r, const struct restore_point *other, int32_t object,
+                  void **content, int64_t *time_ms, const char **why);
 int krestore_read_cluster(struct krestore *r, const char **why); // into r->saved, in the same way
 
 int krestore_choose(struct krestore *r); // the backup and the topics

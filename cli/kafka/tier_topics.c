@@ -67,9 +67,11 @@ static void take_present(struct krestore *r, struct krestore_topic *t,
     }
     t->id = is->id;
     t->state = KRESTORE_PRESENT;
+    t->starts = make_ends(r, t);
     t->ends = make_ends(r, t);
     for (int32_t i = 0; i < t->saved->partitions; i++) {
         const struct kmanage_partition *p = kmanage_partition_find(is, i);
+        t->starts[i] = p ? p->start_offset : -1;
         t->ends[i] = p ? p->end_offset : -1;
     }
 }
@@ -111,10 +113,12 @@ static void take_result(struct krestore *r, const struct job *j,
     const char *name = name_of(r, t);
     int64_t aborted = 0, unsaved = 0, incomplete = 0;
     t->state = KRESTORE_RESTORED;
+    t->starts = make_ends(r, t);
     t->ends = make_ends(r, t);
     for (int32_t i = 0; i < a->partitions_n; i++) {
         const struct restore_topic_response_partition *p = &a->partitions[i];
         if (p->index >= 0 && p->index < t->saved->partitions) {
+            t->starts[p->index] = p->start;
             t->ends[p->index] = p->end;
         }
         kmanage_add(&t->records, p->start >= 0 && p->end >= p->start ? p->end - p->start : 0);

@@ -195,22 +195,27 @@ def test_a_copy_that_lacks_objects_restores_to_its_newest_complete_point(origina
 
 
 @pytest.mark.long
-def test_only_the_gaps_of_the_restored_topics_are_reported(tmp_path):
+def test_a_gap_is_reported_and_no_offset_is_ahead_of_it(tmp_path):
     store = stores.Folder(tmp_path / "bucket")
     with TieredCluster(tmp_path, ["broker,controller", "broker"], {
             **points.QUICK_ROUNDS, "offsets.topic.replication.factor": 2,
             "broker.session.timeout.ms": 2000}, store) as c:
-        up, down = (c.start([n for n in c.nodes if not n.alive()]).wait_brokers_known().topic(
-            name, replicas=[i]).fill(5) for name, i in (("up", 1), ("down", 2)))
-        wait_saved(up, down)
+        c.start().wait_brokers_known()
+        up, down = c.topic("up", replicas=[1]).fill(5), c.topic("down", replicas=[2]).fill(5)
+        up.client.commit("job", "up", 3)
+        save(c)
         c.nodes[1].kill()
+        for group in "job", "newer":
+            kclient.Client(c.live()).commit(group, "up", 5)
         wait_saved(up.fill(2))
     with empty_cluster(tmp_path, copy_of(store, tmp_path)) as c:
-        assert not any("down" in gap for gap in restore(c, "up", "--dry-run")["gaps"])
+        gaps = restore(c, "up", "--dry-run")["gaps"]
+        assert not any("down" in gap or "read input again" in gap for gap in gaps)
         report = restore(c)
         assert any("down-0" in gap for gap in report["gaps"])
         assert any("down-0" in loss for loss in report["losses"])
         assert restore(c, "--dry-run", "--point", report["point_without_gaps"])["gaps"] == []
+        assert [kclient.Client(c.brokers).committed(g, "up") for g in ("job", "newer")] == [3, 0]
         check_exactly(moved(up, c))
         check_exactly(moved(down, c))
 
