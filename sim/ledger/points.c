@@ -92,7 +92,9 @@ static const char *fault_of(const struct ledger_saved_log *s, const struct ledge
         *key = KEY_DELETED;
         return NULL;
     }
-    return is_owed && !later ? "lacks the promised record" : NULL;
+    // What an earlier round has saved may belong to a history that the cluster has lost since.
+    return is_owed && !later && (s->is_whole || is_in_history(s, e)) ? "lacks the promised record"
+                                                                     : NULL;
 }
 
 static void check_log(struct ledger *l, const struct ledger_point *p,

@@ -3,9 +3,10 @@
 It has one controller, three brokers with a rack and two disks each, and a store that can fail."""
 import pytest
 import stores
-from tiered import TieredCluster
+from tiered import NO_HISTORY, TieredCluster
 
 SETTINGS = {
+    **NO_HISTORY,
     "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false",
     "broker.session.timeout.ms": 4000, "broker.heartbeat.interval.ms": 500,
     "controlled.shutdown.enable": "false",  # or else a stop of all waits five seconds

@@ -21,14 +21,14 @@ import harness
 import pytest
 import stores
 from stores import STORAGE
-from tiered import LOG, TieredCluster
+from tiered import LOG, NO_HISTORY, TieredCluster
 
 ALONE = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
 NO_KEYS = {STORAGE + "aws.access.key.id": None, STORAGE + "aws.secret.access.key": None}
 
 
 def one_node(folder, store, properties=None):
-    return TieredCluster(folder, ["broker,controller"], properties, store)
+    return TieredCluster(folder, ["broker,controller"], {**NO_HISTORY, **(properties or {})}, store)
 
 
 def has_records(part):

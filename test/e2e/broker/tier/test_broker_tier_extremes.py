@@ -20,6 +20,7 @@ from tiered import (
     LATEST,
     LOG,
     MANIFEST,
+    NO_HISTORY,
     SEGMENT_BYTES,
     TIERED,
     Log,
@@ -33,7 +34,7 @@ ALONE = ["broker,controller"]
 def alone(tmp_path_factory):
     folder = tmp_path_factory.mktemp("alone")
     with (stores.FaultyS3(folder / "store") as store,
-          TieredCluster(folder, ALONE, store=store) as c):
+          TieredCluster(folder, ALONE, NO_HISTORY, store) as c):
         yield c.start()
         c.stop()
 

@@ -10,7 +10,16 @@ import points
 import pytest
 import releases
 import stores
-from points import COMPACTED, PLAIN, copy_of, empty_cluster, moved, restore, restored, wait_saved
+from points import (
+    COMPACTED,
+    PLAIN,
+    copy_of,
+    empty_cluster,
+    moved,
+    restore,
+    restored,
+    wait_saved,
+)
 from tiered import LATEST, MANIFEST, Log, TieredCluster
 
 NO, USAGE = 1, 2

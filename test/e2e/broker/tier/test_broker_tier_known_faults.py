@@ -108,14 +108,17 @@ def test_kafka_15241_copies_of_a_lost_history_do_not_count(tier):
         return second.partitions()[log.topic, 0]["leader_id"] == second.id
 
     first, second, _ = tier.brokers
-    log = tier.topic("forked", ALONE, [first.id, second.id]).fill(15)
+    log = tier.topic("forked", {**ALONE, "remote.log.backup.enable": "false"},
+                     [first.id, second.id]).fill(15)
     log.wait_offloaded()
     second.stop()
     assert log.fill(30).wait_offloaded() == 40
     lost = log.objects(LOG)[1:]
     first.stop()
     second.start()
-    log.wait(is_elected, "an unclean election")
+    with log.failing(stores.DOWN, "GET"):  # or else it takes the records from the bucket
+        log.wait(is_elected, "an unclean election")
+        assert log.offset(LATEST) == 15
     log.records, log.me = {at: log.records[at] for at in range(15)}, None
 
     with log.failing(stores.DOWN, "PUT"):

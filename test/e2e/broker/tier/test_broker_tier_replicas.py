@@ -119,7 +119,7 @@ def test_a_change_of_leader_lists_no_bucket_and_copies_nothing_again(tier):
         log.fill(10).wait_offloaded()
         log.check()
     assert not [name for verb, name in tier.store.seen()[before:]
-                if verb == "LIST" and not name.startswith(".reeve/cluster/")]
+                if verb == "LIST" and not name.startswith(".reeve/")]
     assert len(log.requests("PUT", LOG)) == 6
 
 

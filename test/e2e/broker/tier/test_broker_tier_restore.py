@@ -14,7 +14,17 @@ import points
 import pytest
 import stores
 from cluster import ZOOKEEPER
-from points import ALIVE, COMPACTED, OWNER, PACKS, PLAIN, POINTS, long_ago, moved, names_in
+from points import (
+    ALIVE,
+    COMPACTED,
+    OWNER,
+    PACKS,
+    PLAIN,
+    POINTS,
+    long_ago,
+    moved,
+    names_in,
+)
 from points import wait_all_saved as wait_saved
 from smalldisk import SmallDisk
 from tiered import INDEXES, LOG, MANIFEST, METADATA_TOPIC, TieredCluster, start_of

@@ -8,7 +8,7 @@ import stores
 from administer import placed_topic
 from cluster import Cluster
 from nodes import WAIT_S
-from tiered import METADATA_TOPIC, TieredCluster
+from tiered import METADATA_TOPIC, NO_HISTORY, TieredCluster
 
 ONE = ["broker,controller"]
 ENABLE = "remote.log.storage.system.enable"
@@ -105,7 +105,7 @@ def test_a_broker_does_not_start_without_the_store_of_its_topics(tmp_path):
         node.properties[ENABLE] = "true"
         return node.log()
 
-    with TieredCluster(tmp_path, ONE) as c:
+    with TieredCluster(tmp_path, ONE, NO_HISTORY) as c:
         node, = c.start().nodes
         log = c.topic("orders").fill(5)
         node.stop()

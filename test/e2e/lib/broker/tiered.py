@@ -26,6 +26,8 @@ SEGMENT_BYTES = BATCH_BYTES * PER_SEGMENT
 # A local segment goes as soon as it is copied.
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": 1, "retention.ms": -1}
 KEEPS_LOCAL = {"local.retention.bytes": None}
+# Restore points hold an object only for a moment after the log has lost it.
+NO_HISTORY = {"remote.log.backup.max.lag.ms": 400, "remote.log.backup.retention.ms": 0}
 LOG, INDEXES, MANIFEST = ".log", ".indexes", ".rsm-manifest"
 
 
