@@ -41,6 +41,7 @@ struct kextension {
     struct plog_epochs epochs; // of the segment
     struct buf producers;
     struct kremoval removal;
+    int32_t last_epoch; // of the log's last record
     bool is_compacted, is_alone;
 };
 
@@ -77,9 +78,11 @@ static enum err remove_at(const struct kextension *x, enum kremoval_reason reaso
     return plog_remove(x->work.log->plog, &r);
 }
 
+// A truncation at the end drops an epoch without records, to which the batches would count.
 static enum err cut_tail(const struct kextension *x)
 {
-    bool diverges = x->step.cut < plog_state(x->work.log->plog).end;
+    struct plog_state s = plog_state(x->work.log->plog);
+    bool diverges = x->step.cut < s.end || s.leader_epoch != x->last_epoch;
     return diverges ? remove_at(x, KREMOVAL_DIVERGED, x->step.cut, 0) : ERR_OK;
 }
 
@@ -234,6 +237,7 @@ static void begin_write(struct kextension *x)
     x->state = WRITES;
     x->removal = kreplica_removal(p, KREMOVAL_NO_REASON, 0);
     x->removal.lossy = p->core.epoch; // so that a tail is set aside
+    x->last_epoch = plog_epochs_at(&p->epochs, p->log.state.end - 1);
     x->is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
     x->is_alone = kleaders_latest(p->topic, p->index)->isr_n == 1;
     x->work = (struct kwork){.log = &p->log};

@@ -141,6 +141,8 @@ static void test_it_takes_the_rest_with_few_requests_and_writes_no_marker(void *
         assert_leads(i, SAVED);
         assert_int_equal(replica(i)->core.log.open_txn, SAVED - 1);
         assert_int_equal(lost_from(i), SAVED);
+        assert_int_equal(plog_epochs_at(&replica(i)->epochs, SAVED - 1), r->leader_epoch - 1);
+        assert_int_equal(plog_epochs_at(&replica(i)->epochs, SAVED), r->leader_epoch);
     }
     assert_in_range(r->b->remote.transfers.kinds[KTRANSFER_OTHER].requests, 1, PARTITIONS / 2);
     assert_int_equal(krig_produce(r, krig_connect(r), "t", "next")->base_offset, SAVED);
