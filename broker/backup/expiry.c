@@ -23,6 +23,7 @@ enum {
     STEP_OBJECTS = 16, // are deleted after one look at the lease
     POLL_MS = 100,
     OWNER_WAIT_MS = 30000,
+    FUTURE_MS = 3600000,   // a later point has a wrong time, and must not keep all after it
     OLD_NAMES_MAX = 100000 // the next run deletes the others
 };
 
@@ -74,9 +75,13 @@ static enum err find_oldest(struct look *l, struct arena *mem)
 {
     const struct kpoint_name *v = l->all.points;
     size_t n = l->all.points_n, due = 0;
-    while (due + 1 < n && l->x->now_ms - v[due + 1].time_ms >= l->x->retention_ms &&
-           l->x->now_ms - v[due].time_ms >= l->x->retention_ms) {
-        due++;
+    for (size_t i = 0; i < n; i++) {
+        int64_t age_ms = l->x->now_ms - v[i].time_ms;
+        if (age_ms >= l->x->retention_ms) {
+            due = i;
+        } else if (age_ms > -FUTURE_MS) {
+            break;
+        }
     }
     enum err e = ERR_NOTFOUND;
     for (size_t k = 0; k <= due && k < n && (e == ERR_NOTFOUND || e == ERR_CORRUPT); k++) {
@@ -316,7 +321,6 @@ void kexpiry_begin(struct kexpiry *x)
 {
     struct kremote *r = x->remote;
     x->prefix = r->conf->prefix;
-    x->now_ms = r->env->wall.ms;
     x->retention_ms = r->set->remote_backup_retention_ms;
     x->missing_round = -1;
     ktimer_init(&x->pause, proceed, x);

@@ -11,6 +11,7 @@ struct kexpiry {
     // Set by the caller, who zeroes the rest.
     struct kremote *remote;
     struct slice newest; // the encoded point that the caller has; empty: the backup is off
+    int64_t now_ms;
     bool seeks_old_format;
     struct arena mem; // has `newest` and the results; the caller frees it
     void (*done)(struct kexpiry *x);
@@ -25,7 +26,7 @@ struct kexpiry {
 
     // Private.
     const char *prefix;
-    int64_t now_ms, retention_ms;
+    int64_t retention_ms;
     const char **names; // to be deleted, in this order
     size_t names_n, names_cap, deleted_n, points_n;
     struct mono waits_since;

@@ -161,6 +161,7 @@ static bool join(struct kparticipant *m, struct kparticipant_call *c)
     out->round = m->round;
     out->is_stopping = m->wants_round;
     out->is_cut_off = m->replicas->loop->health.is_cut_off;
+    out->now_ms = m->replicas->env->wall.ms;
     out->position = kparticipant_position(m);
     return false;
 }

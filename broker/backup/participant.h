@@ -11,8 +11,8 @@
 // The leader sends each step to all brokers, and waits for all before the next one.
 enum kround_step {
     // Returns the `round` of the newest point that this broker knows, `deleted_topics`, whether it
-    // `is_stopping`, whether it `is_cut_off` from the controllers, and the `position` of its
-    // metadata. CONCURRENT_TRANSACTIONS: it takes part in another attempt.
+    // `is_stopping`, whether it `is_cut_off` from the controllers, the `position` of its metadata,
+    // and its clock. CONCURRENT_TRANSACTIONS: it takes part in another attempt.
     KROUND_JOIN,
     // No commit is decided from now on, for `limit_ms` at most. Waits for the markers of earlier
     // ones, and returns the `open_commits` that remain, and the `coordinators` of transactions.

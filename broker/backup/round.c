@@ -278,7 +278,7 @@ static void on_copied(struct ktask *t)
         r->has_more |= a && a->has_more;
         r->has_trouble |= a ? a->error_message.n > 0 : b->wants_n > 0;
     }
-    r->now_ms = remote_of(r)->env->wall.ms;
+    r->now_ms = krounds_now_ms(r->rounds);
     r->waits_since = remote_of(r)->env->now;
     begin_transfer(r, finish_draft, on_finished);
 }
@@ -389,8 +389,7 @@ static void on_held(struct ktask *t)
     struct kround *r = (struct kround *)t;
     (void)take_responses(r);
     if (r->step == KROUND_GROUPS) {
-        int64_t ms = remote_of(r)->env->wall.ms;
-        r->draft.name.time_ms = ms > 0 ? ms : 0;
+        r->draft.name.time_ms = krounds_now_ms(r->rounds);
     }
     send_step(r, r->step + 1, r->step == KROUND_CUT ? on_released : on_held);
 }
@@ -438,6 +437,29 @@ static void on_loaded(struct ktask *t)
     send_step(r, KROUND_HOLD, on_held);
 }
 
+// Of two clocks the earlier one counts, because it keeps more.
+static void compare_clocks(struct kround *r)
+{
+    const struct kdraft *d = &r->draft;
+    int64_t own_ms = d->brokers[0].responses[KROUND_JOIN]->now_ms, offset_ms = 0;
+    for (int32_t i = 0; i < d->brokers_n; i++) {
+        const struct backup_round_response *a = d->brokers[i].responses[KROUND_JOIN];
+        int32_t n = 0, earlier = 0, same = 0;
+        for (int32_t k = 0; a && k < d->brokers_n; k++) {
+            const struct backup_round_response *other = d->brokers[k].responses[KROUND_JOIN];
+            n += other != NULL;
+            earlier += other && other->now_ms < a->now_ms;
+            same += other && other->now_ms == a->now_ms;
+        }
+        if (a && earlier <= (n - 1) / 2 && (n - 1) / 2 < earlier + same && a->now_ms >= 0 &&
+            a->now_ms < INT64_MAX / 4) {
+            offset_ms = a->now_ms - own_ms;
+        }
+    }
+    bool is_wrong = offset_ms > STEP_MS || offset_ms < -STEP_MS; // beyond the responses' delays
+    r->rounds->clock_offset_ms = is_wrong ? offset_ms : 0;
+}
+
 static void on_joined(struct ktask *t)
 {
     struct kround *r = (struct kround *)t;
@@ -457,6 +479,7 @@ static void on_joined(struct ktask *t)
         }
         r->draft.is_hurried |= a && a->is_stopping;
     }
+    compare_clocks(r);
     if (r->rounds->newest.is_loaded && r->known_round <= r->rounds->newest.round) {
         on_loaded(t);
     } else {

@@ -39,6 +39,11 @@ int64_t krounds_interval_ms(const struct krounds *all)
                 INTERVAL_MS_MIN);
 }
 
+int64_t krounds_now_ms(const struct krounds *all)
+{
+    return most(all->remote->env->wall.ms + all->clock_offset_ms, 0);
+}
+
 static void look_soon(struct krounds *all)
 {
     kloop_after(all->remote->loop, &all->timer, 0);
@@ -98,6 +103,7 @@ static void begin_expiry(struct krounds *all)
     }
     struct kexpiry *x = all->expiry = mem_alloc(sizeof(*x));
     *x = (struct kexpiry){.remote = all->remote,
+                          .now_ms = krounds_now_ms(all),
                           .seeks_old_format = all->seeks_old_format,
                           .done = on_expired,
                           .owner = all};

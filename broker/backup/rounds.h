@@ -33,7 +33,8 @@ struct krounds {
     struct kdraft_survey survey;
     struct buf cluster; // an encoded saved_cluster
     uint64_t cluster_version;
-    int retries; // since the last point, because of gaps
+    int64_t clock_offset_ms; // from this broker's clock to the median of all
+    int retries;             // since the last point, because of gaps
 
     // Private.
     struct kround *round;
@@ -57,3 +58,5 @@ void krounds_end_flush(struct krounds *all); // logs it if the round has not suc
 void krounds_find(const struct krounds *all, struct kfindings *to);
 
 int64_t krounds_interval_ms(const struct krounds *all);
+// The time by which points are dated and expire. One broker with a wrong clock does not change it.
+int64_t krounds_now_ms(const struct krounds *all);
