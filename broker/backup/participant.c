@@ -545,7 +545,7 @@ bool kparticipant_backs_up(const struct kparticipant *m)
 void kparticipant_set_trouble(struct kparticipant *m, struct slice why)
 {
     struct kremote *r = remote_of(m);
-    if (why.n && !*r->backup_trouble) {
+    if (why.n && !*r->backup_trouble && !kloop_is_stopping(r->loop)) {
         log_some(&r->env->log, LOG_WARN, LOG_ONE, 0, "the backup has failed, and is retried. %.*s",
                  SLICE_ARG(why));
     }

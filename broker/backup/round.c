@@ -22,7 +22,8 @@
 
 enum {
     STEP_MS = 3000,
-    HOLD_MS = 500, // at most; each retry doubles it
+    RETRY_MS = 100, // for a connection; the next attempt follows soon anyway
+    HOLD_MS = 500,  // at most; each retry doubles it
     DOUBLINGS_MAX = 3,
     COPY_MS_MIN = 4000, // also the limit while a broker stops
     RESPONSE_MS = 5000, // after a broker's own timeout
@@ -104,7 +105,7 @@ static void send_step(struct kround *r, enum kround_step step, void (*next)(stru
             fill_request(r, b, q);
             struct kcall *c = ktask_send(&r->task, kto_node(b->id), KAPI_backup_round, q);
             c->is_repeatable = step == KROUND_JOIN;
-            c->retry_ms = HOLD_MS;
+            c->retry_ms = RETRY_MS;
             c->timeout_ms = step == KROUND_COPY     ? kpacker_timeout_ms(q->limit_ms) + RESPONSE_MS
                             : q->limit_ms > STEP_MS ? q->limit_ms
                                                     : STEP_MS;

@@ -209,7 +209,7 @@ int32_t kchains_want(const struct kchains *pl, const struct backup_partition *p,
         add_want(&all, p->is_broken ? KCHAINS_REPAIR : KCHAINS_ANEW, p->next->end, f->end);
         return all.n;
     }
-    int32_t merged = find_merge(c, f);
+    int32_t merged = c->end < f->end ? find_merge(c, f) : c->extents_n; // an idle one rests
     if (merged < c->extents_n) {
         add_want(&all, KCHAINS_MERGE, c->extents[merged].start, c->end);
     }

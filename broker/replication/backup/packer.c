@@ -31,7 +31,7 @@ enum {
 struct streamed {
     struct plog_range range;
     uint64_t at;
-    uint32_t crc;
+    uint32_t crc_before, crc; // of their extent
 };
 
 struct kpack {
@@ -117,7 +117,7 @@ static enum err sum_pack(struct kpack *x, struct kbucket_sum *sum)
     for (size_t i = 0; i <= 2 * x->files_n && !e; i++) { // the odd ones are in files
         const struct streamed *f = i / 2 < x->files_n ? &x->files[i / 2] : NULL;
         uint64_t end = !f ? (uint64_t)x->name.size : i % 2 ? f->at + f->range.n : f->at;
-        uint32_t crc = 0;
+        uint32_t crc = f ? f->crc_before : 0;
         for (size_t n; at < end && !e; at += n) {
             n = end - at < COPIED_MAX ? end - at : COPIED_MAX;
             e = read_pack(x, at, block, n);
@@ -223,7 +223,8 @@ static enum err sum_batches(struct kpacker *k, bool may_be_cut, int64_t *next)
     for (; !(e = plog_walk_peek(&w, true, &b)); plog_walk_skip(&w, &b)) {
         int64_t last = kbatch_last_offset(&b);
         if (!kbatch_crc_is_valid(&b) || last < *next || last >= k->to ||
-            (x->size && b.base_offset < *next) || b.bytes.n > (size_t)(INT32_MAX - x->size)) {
+            (x->size && b.base_offset < *next) ||
+            b.bytes.n > (size_t)(INT32_MAX - x->at - x->size)) {
             e = ERR_CORRUPT;
             break;
         }
@@ -246,7 +247,8 @@ static void read_segment(struct kstore *store, struct kstore_task *t)
     struct plog_seek *s = &k->seek;
     struct plog_range *r = &k->range;
     int64_t later, next = k->at;
-    if (plog_seek_end(s, k->pack_bytes, true, r, &later) || s->damaged) {
+    size_t most = want_of(k)->purpose == KCHAINS_MERGE ? KPACKER_BYTES_MAX : k->pack_bytes;
+    if (plog_seek_end(s, most, true, r, &later) || s->damaged) {
         k->read_failure = "is damaged";
         return;
     }
@@ -261,20 +263,26 @@ static void read_segment(struct kstore *store, struct kstore_task *t)
     }
 }
 
-// Joins the reads of one want where that needs no second pass for the checksum.
-static void add_extent(struct kpacker *k, struct slice copied)
+// The extent of the present want that the next read continues, or NULL.
+static struct backup_extent *open_extent(const struct kpacker *k)
 {
     struct kpacker_extent *last = k->extents_n ? &k->extents[k->extents_n - 1] : NULL;
-    struct backup_extent *x = last && last->want == k->want ? &last->extent : NULL;
-    const struct backup_extent *new = &k->read;
-    if (x && (!new->size || (copied.n && x->nonce == new->nonce && x->at + x->size == new->at))) {
-        x->end = new->end;
-        x->size += new->size;
-        x->crc = (int32_t)crc32c((uint32_t)x->crc, copied);
-        x->is_sparse |= new->is_sparse;
+    return last && last->want == k->want && last->extent.nonce == k->open->name.nonce
+               ? &last->extent
+               : NULL;
+}
+
+static void add_extent(struct kpacker *k)
+{
+    struct backup_extent *x = open_extent(k);
+    if (x) {
+        x->end = k->read.end;
+        x->size += k->read.size;
+        x->crc = k->read.crc;
+        x->is_sparse |= k->read.is_sparse;
     } else {
         mem_grow((void **)&k->extents, &k->extents_cap, k->extents_n + 1, sizeof(*k->extents));
-        k->extents[k->extents_n++] = (struct kpacker_extent){*new, k->want};
+        k->extents[k->extents_n++] = (struct kpacker_extent){k->read, k->want};
     }
 }
 
@@ -282,17 +290,17 @@ static void keep_read(struct kpacker *k)
 {
     struct kpack *x = k->open;
     size_t size = (size_t)k->read.size;
-    bool is_copied = k->range.n <= COPIED_MAX;
-    add_extent(k, is_copied && size ? slice_skip(buf_slice(&x->bytes), x->bytes.n - size)
-                                    : SLICE_LIT(""));
-    if (is_copied) {
+    const struct backup_extent *before = open_extent(k);
+    if (k->range.n <= COPIED_MAX) {
         k->memory_bytes += size;
     } else {
         k->range.n = size;
         x->files[x->files_n++] =
-            (struct streamed){k->range, (uint64_t)x->name.size, (uint32_t)k->read.crc};
+            (struct streamed){k->range, (uint64_t)x->name.size, before ? (uint32_t)before->crc : 0,
+                              (uint32_t)k->read.crc};
         k->range = (struct plog_range){0};
     }
+    add_extent(k);
     x->name.size += k->read.size;
     k->want_bytes += size;
     k->renewed_bytes += x->is_renewal ? size : 0;
@@ -355,6 +363,7 @@ static void begin_read(struct kpacker *k, struct kreplica *p)
     const struct backup_pack *name = &k->open->name;
     k->read = (struct backup_extent){
         .start = k->at, .round = name->round, .nonce = name->nonce, .at = (int32_t)name->size};
+    k->read.crc = open_extent(k) ? open_extent(k)->crc : 0;
     k->range = (struct plog_range){0};
     k->is_reading = true;
     k->work = (struct kwork){.log = &p->log};
@@ -409,7 +418,7 @@ static bool lacks_memory(const struct kpacker *k)
     return (int64_t)k->memory_bytes >= k->replicas->set->remote_memory_bytes / MEMORY_SHARE;
 }
 
-// A want is split only if it is large itself.
+// A want is split only if it is large itself, and no merge.
 static bool is_full(const struct kpacker *k)
 {
     const struct kpack *x = k->open;
@@ -417,7 +426,8 @@ static bool is_full(const struct kpacker *k)
     size_t size = (size_t)x->name.size;
     return x->files_n == FILES_MAX || x->is_renewal != (want_of(k)->purpose >= KCHAINS_RENEW) ||
            (lacks_memory(k) && !k->uploads_n) ||
-           (size >= most && (!k->want_bytes || k->want_bytes >= k->pack_bytes / 2));
+           (size >= most && (!k->want_bytes || (k->want_bytes >= k->pack_bytes / 2 &&
+                                                want_of(k)->purpose != KCHAINS_MERGE)));
 }
 
 static bool awaits_commits(const struct kpacker *k)

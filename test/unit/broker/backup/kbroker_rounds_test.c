@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/crc32c.h"
 #include "broker/metadata/saved.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
@@ -154,6 +155,34 @@ static void test_points_cover_the_retention_and_then_go_with_their_packs(void **
     assert_int_equal(all.points[all.points_n - 1].round, round);
 }
 
+// Each record has a segment, and is too large to be copied into the memory of a pack.
+static void test_extents_of_many_segments_are_merged_into_one(void **state)
+{
+    (void)state;
+    static char value[70000];
+    static const struct kcluster_setting settings[] = {
+        {SLICE_LIT("remote.log.backup.enable"), SLICE_LIT("true")},
+        {SLICE_LIT("segment.ms"), SLICE_LIT("1000")}};
+    krig_topic_with(
+        r, &(struct kcluster_topic){
+               .name = SLICE_LIT("s"), .partitions_n = 1, .settings = settings, .settings_n = 2});
+    memset(value, 'x', sizeof(value) - 1);
+    for (int i = 0; i < 5; i++) {
+        assert_int_equal(krig_produce(r, client, "s", value)->error_code, KERR_NONE);
+        pass_s(3);
+    }
+    const struct backup_chain *c =
+        &kpoint_partition(point_at(all.points_n - 1), &(struct kmsg_uuid){"s"}, 0)->saved;
+    const struct backup_extent *e = c->extents;
+    assert_int_equal(c->extents_n, 2);
+    assert_int_equal(e->end, 4);
+    uint8_t *bytes = arena_alloc(&mem, (size_t)e->size);
+    assert_int_equal(kbucket_get_range(bucket(), kpoint_pack_fmt(&mem, "", e->round, e->nonce),
+                                       (uint64_t)e->at, bytes, (size_t)e->size),
+                     ERR_OK);
+    assert_int_equal(crc32c(0, slice_of(bytes, (size_t)e->size)), (uint32_t)e->crc);
+}
+
 static void test_objects_that_something_else_has_deleted_are_written_again(void **state)
 {
     (void)state;
@@ -260,6 +289,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_points_cover_the_retention_and_then_go_with_their_packs),
+        TEST(test_extents_of_many_segments_are_merged_into_one),
         TEST(test_objects_that_something_else_has_deleted_are_written_again),
         TEST(test_damaged_points_cost_no_pack),
         TEST(test_a_topic_that_opts_out_leaves_after_the_retention),
