@@ -57,9 +57,14 @@ static enum err read_claim(struct klook *l, struct kbucket_call *call)
     return !e && l->place == KLOOK_EMPTY && l->may_claim ? claim(l, call) : e;
 }
 
-static bool is_absent(enum err e)
+static enum err read_sign(struct klook *l, struct kbucket_call *call)
 {
-    return e == ERR_NOTFOUND || e == ERR_CORRUPT;
+    struct kprefix_claim sign;
+    enum err e = kprefix_claim_get(call, l->prefix, KPREFIX_CLAIM_ALIVE, &sign);
+    l->sign_ms = e == ERR_CORRUPT                                 ? -1
+                 : !e && kprefix_claim_same_owner(&sign, &l->own) ? sign.written_ms
+                                                                  : l->found.written_ms;
+    return e == ERR_NOTFOUND || e == ERR_CORRUPT ? ERR_OK : e;
 }
 
 enum err klook_read(struct klook *l, struct kbucket_call *call)
@@ -72,18 +77,14 @@ enum err klook_read(struct klook *l, struct kbucket_call *call)
     l->reads_mark |= l->found.written_ms != before_ms;
     if (l->reads_mark) {
         l->mark_err = kprefix_mark_get(call, l->prefix, l->own.id, &l->mark);
-        if (l->mark_err && !is_absent(l->mark_err)) {
+        bool is_replaced =
+            l->mark_err == ERR_NOTFOUND || (l->mark_err == ERR_CORRUPT && l->has_proof);
+        if (l->mark_err && !is_replaced) {
             return l->mark_err;
         }
         memcpy(l->mark_etag, call->etag, sizeof(l->mark_etag));
     }
-    if (l->reads_sign) {
-        struct kprefix_claim sign;
-        e = kprefix_claim_get(call, l->prefix, KPREFIX_CLAIM_ALIVE, &sign);
-        l->sign_ms =
-            !e && kprefix_claim_same_owner(&sign, &l->own) ? sign.written_ms : l->found.written_ms;
-    }
-    return is_absent(e) ? ERR_OK : e;
+    return l->has_proof ? ERR_OK : read_sign(l, call);
 }
 
 enum err klook_write(struct klook *l, struct kbucket_call *call)

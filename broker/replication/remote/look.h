@@ -17,8 +17,9 @@ struct klook {
     struct kprefix_claim own;
 
     // For klook_read().
-    bool may_claim;              // an empty place
-    bool reads_mark, reads_sign; // of this cluster; the mark also if the claim has changed
+    bool may_claim;  // an empty place
+    bool reads_mark; // of this cluster; it also does if the claim has changed
+    bool has_proof;  // otherwise it reads the sign of life, and fails on a damaged mark
     // Its results. Those of an object that it has not read stay.
     enum klook_place place;
     struct kprefix_claim found;
@@ -26,7 +27,7 @@ struct klook {
     enum err mark_err;  // ERR_OK, ERR_NOTFOUND or ERR_CORRUPT
     struct kprefix_mark mark;
     char mark_etag[KBUCKET_ETAG_MAX];
-    int64_t sign_ms; // of the last sign of life, or of the claim
+    int64_t sign_ms; // of the last sign of life, or of the claim; -1: it is damaged
 
     // For klook_write().
     bool puts_mark, puts_sign;

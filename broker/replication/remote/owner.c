@@ -266,7 +266,7 @@ static void begin_look(struct kremote *r)
     must(kowner_own_claim(r, &l->own));
     o->is_for_mark = o->wants_mark && o->mark_at.ns <= now.ns;
     l->may_claim = !m->store && !m->is_reader && o->answers && !r->loop->health.is_cut_off;
-    l->reads_sign = !o->proven;
+    l->has_proof = o->proven != 0;
     l->reads_mark = o->state != KOWNER_OURS || !o->has_look || o->is_for_mark || o->is_wanted ||
                     mono_diff_ms(now, o->mark_read) >= 2 * kowner_lease_ms(r);
     o->began = now;

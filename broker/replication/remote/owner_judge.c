@@ -172,15 +172,16 @@ static bool follows_clean_stop(const struct kremote *r)
 static bool is_silent(struct kremote *r)
 {
     struct kowner *o = &r->owner;
-    if (!o->look.reads_sign) {
+    if (o->look.has_proof) {
         o->is_wanted = true;
         await(r);
         return false;
     }
     bool is_own_sign = speaker_is_earlier_release(r);
-    if (!o->watch.is_on || o->watch.sign_ms != o->look.sign_ms) {
+    if (!o->watch.is_on || (o->watch.sign_ms != o->look.sign_ms && o->look.sign_ms >= 0)) {
+        bool is_new = o->watch.is_on && o->watch.sign_ms >= 0;
         o->watch.signs = o->watch.is_on ? o->watch.signs : 0;
-        o->watch.signs += o->watch.is_on && !is_own_sign && o->watch.signs < SIGNS_OF_RIVAL;
+        o->watch.signs += is_new && !is_own_sign && o->watch.signs < SIGNS_OF_RIVAL;
         o->watch.is_on = true;
         o->watch.sign_ms = o->look.sign_ms;
         o->watch.seen = r->env->now;
@@ -193,7 +194,8 @@ static bool is_silent(struct kremote *r)
         return false;
     }
     int64_t silence_ms = kowner_silence_ms(&o->claim);
-    bool is_old = r->env->wall.ms - o->watch.sign_ms > silence_ms + SKEW_MS;
+    bool is_old =
+        o->watch.sign_ms >= 0 && r->env->wall.ms - o->watch.sign_ms > silence_ms + SKEW_MS;
     if (!o->watch.signs && o->answers && (is_old || follows_clean_stop(r))) {
         return true;
     }

@@ -208,6 +208,25 @@ static void test_an_older_mark_is_replaced_only_by_a_running_owner(void **state)
     assert_true(finds("bucket_differs"));
 }
 
+static void test_damaged_reads_show_neither_a_copy_nor_another_store(void **state)
+{
+    (void)state;
+    struct kprefix_mark mark = get_mark();
+    struct kprefix_claim sign;
+    assert_int_equal(kprefix_claim_get(bucket(), "", KPREFIX_CLAIM_ALIVE, &sign), ERR_OK);
+    put_mark((struct kprefix_mark){0}); // it cannot be decoded
+    restart();
+    pass(LEASE_MS / 2);
+    assert_true(finds("bucket_owner_unknown"));
+    put_mark(mark);
+    pass(LEASE_MS / 2);
+    assert_int_equal(kbucket_put(bucket(), KPREFIX_CLAIM_ALIVE, SLICE_LIT("x")), ERR_OK);
+    pass(LEASE_MS / 2);
+    assert_int_equal(kprefix_claim_put(bucket(), "", KPREFIX_CLAIM_ALIVE, &sign, NULL), ERR_OK);
+    pass(2LL * LEASE_MS);
+    assert_true(may_write());
+}
+
 static void test_a_cluster_claims_only_once(void **state)
 {
     (void)state;
@@ -257,6 +276,7 @@ int main(void)
         TEST(test_a_copy_is_passive_at_once_if_the_original_has_gone_on),
         TEST(test_an_original_gives_way_to_a_copy_that_has_gone_on),
         TEST(test_an_older_mark_is_replaced_only_by_a_running_owner),
+        TEST(test_damaged_reads_show_neither_a_copy_nor_another_store),
         TEST(test_a_cluster_claims_only_once),
         cmocka_unit_test_teardown(test_a_drill_creates_topics_and_never_claims, teardown),
     };
