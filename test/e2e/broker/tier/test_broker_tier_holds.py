@@ -16,7 +16,7 @@ def test_segments_outlive_each_kind_of_deletion_until_the_points_expire(tmp_path
         trimmed, expired, purged = (c.topic(n).fill(25) for n in ("trimmed", "expired", "purged"))
         untiered = c.topic("untiered", {**KEEPS_LOCAL, "remote.log.backup.enable": "true"}).fill(25)
         held = [trimmed, expired, purged, untiered]
-        unsaved = c.topic("unsaved", {"remote.log.backup.enable": "false"}).fill(25)
+        unsaved = c.topic("unsaved", {"remote.log.backup.enable": "False"}).fill(25)
         assert [log.wait_uploaded() for log in (*held, unsaved)] == [20] * 5
         wait_saved(*held)
 
