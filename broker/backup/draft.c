@@ -125,6 +125,9 @@ static void put_present(struct kdraft *d, const struct kdraft_topic *t)
     for (int32_t i = 0; i < before_n; i++) {
         v[i] = before->partitions[i];
     }
+    for (int32_t i = 0; before && before->last_round >= 0 && i < n; i++) {
+        v[i].low_round = d->name.round; // the topic is back, perhaps from an earlier point
+    }
     d->point.topics[d->point.topics_n++] = (struct backup_topic){t->id, t->name, -1, v, n};
 }
 
@@ -272,6 +275,19 @@ static void find_sources(struct kdraft *d)
     add_gap(d, unknown, "%d partitions were being added or removed", unknown);
 }
 
+// A start falls after a crash or a failover, and by the restore of an earlier point.
+static void note_start(const struct kdraft *d, struct backup_partition *p,
+                       const struct backup_fact *f)
+{
+    if (d->survey->is_known && p->low_round <= d->survey->oldest_round) {
+        p->low_round = p->low_start = 0;
+    }
+    if (f && f->log.start < p->log.start) {
+        p->low_start = p->low_round && p->low_start < f->log.start ? p->low_start : f->log.start;
+        p->low_round = d->name.round;
+    }
+}
+
 static void observe_topic(struct kdraft *d, int32_t index)
 {
     const struct backup_topic *t = &d->point.topics[index];
@@ -280,6 +296,7 @@ static void observe_topic(struct kdraft *d, int32_t index)
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct backup_fact *f = d->sources[index][i].fact;
         int64_t end = t->partitions[i].saved.end;
+        note_start(d, &t->partitions[i], f);
         int64_t cut = f ? kchains_observe(&d->plan, &t->partitions[i], f) : -1;
         if (cut >= 0 && !d->cut) {
             d->cut = arena_fmt(d->mem,
@@ -451,15 +468,25 @@ static void put_packs(struct kdraft *d)
     }
 }
 
-// The start of a log only rises, so the oldest point needs the most.
+// The oldest point needs the most, unless a start has fallen since. A topic that has left the
+// points keeps no such notes, so it is held whole.
 static void put_holds(struct kdraft *d)
 {
     const struct kdraft_survey *s = d->survey;
     d->holds = make_array(d, d->point.topics_n, sizeof(*d->holds));
     for (; d->holds_n < d->point.topics_n; d->holds_n++) {
-        const struct kmsg_uuid *id = &d->point.topics[d->holds_n].id;
-        const struct backup_hold *h = find_id(id, s->holds, s->holds_n, sizeof(*h));
-        d->holds[d->holds_n] = (struct backup_hold){*id, h ? h->starts : SLICE_LIT("")};
+        const struct backup_topic *t = &d->point.topics[d->holds_n];
+        const struct backup_hold *h = find_id(&t->id, s->holds, s->holds_n, sizeof(*h));
+        size_t n = h ? h->starts.n / sizeof(int64_t) : 0;
+        n = n < (size_t)t->partitions_n ? n : (size_t)t->partitions_n;
+        uint8_t *starts = make_array(d, (int64_t)n, sizeof(int64_t));
+        for (size_t i = 0; i < n; i++) {
+            const struct backup_partition *p = &t->partitions[i];
+            int64_t start = (int64_t)be64_get(h->starts.p + i * sizeof(int64_t));
+            start = p->low_round && p->low_start < start ? p->low_start : start;
+            be64_put(starts + i * sizeof(int64_t), (uint64_t)start);
+        }
+        d->holds[d->holds_n] = (struct backup_hold){t->id, slice_of(starts, n * sizeof(int64_t))};
     }
 }
 
