@@ -9,7 +9,7 @@
 #include "cli/kafka/tier_restore.h"
 
 enum {
-    TOPICS_PER_BROKER = 8,
+    TOPICS_PER_BROKER = 32,
     STALL_MS = 5000, // and --timeout, for which followers may make no progress
     NAMED_MAX = 10,  // partitions of one topic in a report
     DOWN_MAX = 8     // so many brokers that are down may get replicas

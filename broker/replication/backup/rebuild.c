@@ -39,8 +39,9 @@ struct kbackup_progress {
     struct kfeed_write write;
     struct ktimer pause;
     struct kshelf_loan loan;
+    struct kdownload download; // has a lane for a survey, and for each piece or segment
     enum step step;
-    enum { BY_TRANSFER, BY_TASK, BY_WRITE, BY_PAUSE, BY_LOAN } waits;
+    enum { BY_TRANSFER, BY_TASK, BY_WRITE, BY_PAUSE, BY_LOAN, BY_LANE } waits;
     int attempts;
     bool is_discarded;
 
@@ -53,7 +54,7 @@ struct kbackup_progress {
     size_t listed, lists; // segments that are in the list, and that the write in flight adds
 
     // For a copy.
-    bool downloads;
+    bool is_copy;
     int64_t next;                        // the segments have been fetched below this offset
     const struct ktier_segment *segment; // that is being fetched, or NULL
     int64_t reach;                       // up to there
@@ -181,7 +182,7 @@ static enum err begin_log(const struct kbackup_rebuild *r)
     struct kremoval x = removal_of(r, KREMOVAL_REFILLED, s->start);
     x.bound = end_of(s);
     x.epoch = plog_epochs_at(&s->epochs, x.bound - 1);
-    if (s->start < s->copied_end && !r->progress->downloads) {
+    if (s->start < s->copied_end && !r->progress->is_copy) {
         return plog_continue_at(log, &x, s->copied_end, &s->epochs, buf_slice(&s->producers));
     }
     return s->start || plog_state(log).end ? plog_remove(log, &x) : ERR_OK;
@@ -214,7 +215,12 @@ static bool check_piece(const struct kbackup_progress *g, struct slice *wanted, 
 
 static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall now)
 {
-    struct slice wanted = buf_slice(&g->bytes);
+    bool is_shared = g->download.bytes.p;
+    struct slice wanted = is_shared ? g->download.bytes : buf_slice(&g->bytes);
+    if (is_shared) {
+        g->at = piece_of(g)->size;
+        g->crc = crc32c(0, wanted);
+    }
     size_t used = wanted.n;
     if (!g->segment && !check_piece(g, &wanted, &used)) {
         return KERR_CORRUPT_MESSAGE;
@@ -222,7 +228,7 @@ static int16_t append(struct plog *log, struct kbackup_progress *g, struct wall 
     struct plog_appended out;
     struct plog_origin from = {.start = g->survey.start, .may_forget = true};
     plog_append_copied(log, wanted, from, now, &out);
-    buf_consume(&g->bytes, used);
+    buf_consume(&g->bytes, is_shared ? 0 : used);
     return out.error;
 }
 
@@ -275,6 +281,7 @@ static void finish(struct kbackup_rebuild *r, int16_t error, const char *why)
               : g->survey.missing.n ? arena_copy(mem, buf_slice(&g->survey.missing))
                                     : SLICE_NULL;
     kbackup_survey_fini(&g->survey);
+    kdownloads_leave(&g->download);
     kshelf_return(&g->loan);
     end_walk(g);
     arena_fini(&g->segment_mem);
@@ -310,6 +317,40 @@ static void retry(struct kbackup_rebuild *r, const char *why)
     }
 }
 
+// ---- lanes
+
+static void begin_in_lane(struct kbackup_rebuild *r, enum step step, bool may_share);
+
+// After a shared request has failed, each partition finds out by itself what it lacks.
+static void on_lane(struct kdownload *d)
+{
+    struct kbackup_rebuild *r = d->owner;
+    if (d->piece && !d->bytes.p) {
+        begin_in_lane(r, FETCH, false);
+    } else {
+        proceed(r, d->piece ? APPEND : r->progress->step);
+    }
+}
+
+static void begin_in_lane(struct kbackup_rebuild *r, enum step step, bool may_share)
+{
+    struct kbackup_progress *g = r->progress;
+    struct kdownloads *all = r->target->downloads;
+    if (!all) {
+        proceed(r, step);
+        return;
+    }
+    kdownloads_leave(&g->download);
+    g->step = step;
+    g->waits = BY_LANE;
+    g->download = (struct kdownload){
+        .piece = may_share && kdownloads_share(all, piece_of(g)) ? piece_of(g) : NULL,
+        .needs_memory = step == FETCH,
+        .done = on_lane,
+        .owner = r};
+    kdownloads_enter(all, &g->download);
+}
+
 // ---- the pieces
 
 // Begins with the next segment of a copy, or else with the first needed piece from this one on.
@@ -320,7 +361,7 @@ static void fetch_from(struct kbackup_rebuild *r, size_t piece)
     size_t n = s->state.pieces.n;
     end_walk(g);
     g->segment = NULL;
-    if (g->downloads && g->next < s->copied_end) {
+    if (g->is_copy && g->next < s->copied_end) {
         g->segment = ktier_list_find(&s->list, &s->epochs, g->next, &g->reach);
         must(g->segment);
         g->reach = g->reach < s->copied_end ? g->reach : s->copied_end;
@@ -331,8 +372,12 @@ static void fetch_from(struct kbackup_rebuild *r, size_t piece)
     }
     g->position = g->at = g->crc = 0;
     g->end_before = r->end;
-    buf_clear(&g->bytes);
-    proceed(r, g->segment || g->piece < n ? FETCH : END);
+    buf_fini(&g->bytes);
+    if (g->segment || g->piece < n) {
+        begin_in_lane(r, FETCH, !g->segment);
+    } else {
+        proceed(r, END);
+    }
 }
 
 static void fetch_on(struct kbackup_rebuild *r)
@@ -425,7 +470,7 @@ static void on_borrowed(struct kshelf_loan *l)
         g->attempts = 0;
         g->survey.point = l->choice->point;
         g->survey.newest = l->choice->newest;
-        proceed(r, SURVEY);
+        begin_in_lane(r, SURVEY, false);
     }
 }
 
@@ -550,7 +595,7 @@ static void list_segments(struct kbackup_rebuild *r)
     struct ktier_record *v = arena_alloc(&mem, 2 * (LISTED_BYTES / SEGMENT_BYTES) * sizeof(*v));
     const struct kfeed_log *log = kfeed_get(remote_of(r), &s->of); // only a replica has one
     size_t n = 0, bytes = 0;
-    size_t end = g->downloads ? 0 : s->list.n;
+    size_t end = g->is_copy ? 0 : s->list.n;
     for (g->lists = g->listed; g->lists < end && bytes < LISTED_BYTES; g->lists++) {
         const struct ktier_segment *x = &s->list.v[g->lists];
         const struct ktier_segment *known =
@@ -584,6 +629,9 @@ static void proceed(struct kbackup_rebuild *r, enum step step)
 {
     struct kbackup_progress *g = r->progress;
     g->step = step;
+    if (step != SURVEY && step != FETCH && step != APPEND) {
+        kdownloads_leave(&g->download);
+    }
     if (step == BORROW) {
         borrow(r);
     } else if (step == LIST) {
@@ -624,8 +672,10 @@ void kbackup_rebuild_begin(struct kbackup_rebuild *r)
                                 .is_for_replica = r->replica,
                                 .replica_epoch = r->replica ? r->replica->core.epoch : -1};
     g->survey.of.index = r->index;
-    g->downloads = is_copy || (!r->replica && !target->conf.tiered);
-    g->chunk_bytes = (uint32_t)(kbackups_slot_bytes(target->backups) / 2);
+    g->is_copy = is_copy || (!r->replica && !target->conf.tiered);
+    g->chunk_bytes = (uint32_t)(target->downloads ? kdownloads_lane_bytes(target->downloads)
+                                                  : (size_t)kbackups_slot_bytes(target->backups)) /
+                     2;
     r->own.flush_ms = INT64_MAX;
     r->log = r->replica ? &r->replica->log : &r->own;
     ktimer_init(&g->pause, on_pause, r);

@@ -5,6 +5,7 @@
 // It can also fill the open log of a replica (refill.h).
 #pragma once
 
+#include "broker/replication/backup/downloads.h"
 #include "broker/replication/backup/shelf.h"
 #include "broker/replication/backup/survey.h"
 
@@ -14,7 +15,8 @@ struct kbackup_target {
     struct ktier_partition of; // without the index
     struct plog_conf conf;
     bool accepts_holes;
-    // The rest is zero for a replica, which takes the newest point.
+    // The rest is zero for a replica, which takes the newest point, and has a slot of its own.
+    struct kdownloads *downloads;
     struct kchoice_wish wish;
     int64_t until_ms; // see struct kbackup_survey
     // With a name, the log is a copy of that topic's, and takes the records of its segments.

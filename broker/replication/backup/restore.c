@@ -11,6 +11,7 @@
 
 enum {
     POLL_MS = 100,
+    BUILDING_MAX = 128,    // partitions; the more wait for a lane, the more share a request
     CHANGE_BYTES = 600000, // of one transaction, well below jute.maxbuffer
     STATE_BYTES = 400,     // of a partition in it, without the two times that it names the topic
     STAGE_MS = 30000,      // for the prefix, and for the metadata
@@ -155,7 +156,6 @@ static void on_built(struct kbackup_rebuild *p)
     struct krestore *r = p->owner;
     r->building_n--;
     r->all->building_n--;
-    r->all->backups->slots_used--;
     r->built_n += !p->error;
     if (p->error && !r->has_ended) {
         fail(r, p->error,
@@ -164,18 +164,14 @@ static void on_built(struct kbackup_rebuild *p)
     }
 }
 
-// Restores take at most half of the slots, so that the backups go on.
 static void build(struct krestore *r)
 {
-    struct kbackups *backups = r->all->backups;
-    while (r->begun_n < r->partitions_n && r->all->building_n < kbackups_slots(backups) / 2 &&
-           backups->slots_used < kbackups_slots(backups)) {
+    while (r->begun_n < r->partitions_n && r->all->building_n < BUILDING_MAX) {
         struct kbackup_rebuild *p = &r->partitions[r->begun_n];
         *p = (struct kbackup_rebuild){
             .target = &r->target, .index = r->begun_n++, .done = on_built, .owner = r};
         r->building_n++;
         r->all->building_n++;
-        backups->slots_used++;
         kbackup_rebuild_begin(p);
     }
     if (r->built_n == r->partitions_n) {
@@ -208,6 +204,7 @@ static void proceed(struct krestore *r, bool is_late)
 void krestores_init(struct krestores *all)
 {
     TAILQ_INIT(&all->all);
+    kdownloads_init(&all->downloads, all->backups);
     ktimer_init(&all->timer, NULL, all);
 }
 
@@ -228,6 +225,7 @@ void krestores_fini(struct krestores *all)
         next = TAILQ_NEXT(r, link);
         free_restore(r);
     }
+    kdownloads_fini(&all->downloads);
     kshelf_fini(all->backups);
 }
 
@@ -244,6 +242,9 @@ void krestores_run(struct krestores *all)
         if (r->is_taken && !r->building_n && !r->target.tasks) {
             free_restore(r);
         }
+    }
+    if (!all->building_n) {
+        kdownloads_trim(&all->downloads);
     }
     if (!TAILQ_EMPTY(&all->all) && !all->timer.place) {
         kloop_after(all->backups->loop, &all->timer, POLL_MS);
@@ -276,6 +277,7 @@ void krestores_add(struct krestores *all, struct kcluster_change *message,
     struct ktopic_conf conf = ktopic_conf_of(all->admin->meta, t);
     struct krestore *r = mem_alloc(sizeof(*r));
     *r = (struct krestore){.target = {.backups = all->backups,
+                                      .downloads = &all->downloads,
                                       .conf = kreplicas_log_conf(all->backups->replicas, &conf),
                                       .accepts_holes = q->accepts_holes,
                                       .wish = *wish,

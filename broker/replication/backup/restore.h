@@ -36,6 +36,7 @@ struct krestores {
     TAILQ_HEAD(, krestore) all;
     int32_t n;          // whose results nobody has taken
     int64_t building_n; // partitions
+    struct kdownloads downloads;
     struct ktimer timer;
 };
 
