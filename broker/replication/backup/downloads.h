@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kdownloads: lets the many partitions of restores take turns at a few lanes, each of which
-// is a thread and a buffer. A pack has the small extents of adjacent partitions side by side, so one
-// request reads all of those that are waiting.
+// is a thread and a buffer. A pack has the small extents of adjacent partitions side by side, so
+// one request reads all of those that are waiting.
 #pragma once
 
 #include "broker/replication/backup/backups.h"

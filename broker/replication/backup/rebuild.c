@@ -18,6 +18,7 @@
 #include "broker/config/remote.h"
 #include "broker/replication/remote/walk.h"
 #include "broker/storage/log/remove.h"
+#include "broker/storage/log/settle.h"
 #include "broker/storage/log/tiered.h"
 #include "broker/storage/tier/manifest.h"
 
@@ -248,7 +249,9 @@ static int16_t end_log(struct kstore *store, struct kbackup_rebuild *r, struct w
         error = error_of(plog_remove(log, &x));
         error = error ? error : error_of(plog_dir_checkpoint(store->dirs[r->log->dir]));
     }
-    return error ? error : error_of(plog_flush(log));
+    error = error || r->replica ? error : error_of(plog_quiesce(log));
+    // Logs are closed one after the other, so that step is left nothing to sync.
+    return error ? error : error_of(r->replica ? plog_flush(log) : plog_settle(log));
 }
 
 static void run_task(struct kstore *store, struct kstore_task *t)

@@ -31,7 +31,12 @@ enum err plog_settle(struct plog *log)
     log->closing = true;
     enum err e = write_state(log);
     e = e ? e : plog_flush(log);
-    return e ? e : plog_forget_rolls(log);
+    e = e ? e : plog_forget_rolls(log);
+    if (!e) {
+        log->clean_end = log->end;
+        log->cuts = 0;
+    }
+    return e;
 }
 
 // ---- many at once
@@ -131,9 +136,8 @@ void plog_settle_many(struct plog_dir *d, struct plog *const *logs, size_t n)
 static void settle_one(void *logs, size_t i)
 {
     struct plog *log = ((struct plog **)logs)[i];
-    if (!log->failed && !plog_quiesce(log) && !plog_settle(log)) {
-        log->clean_end = log->end;
-        log->cuts = 0;
+    if (!log->failed && !plog_quiesce(log)) {
+        (void)!plog_settle(log); // plog_close() tries again
     }
 }
 
