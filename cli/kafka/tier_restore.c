@@ -284,16 +284,14 @@ static int await_brokers(struct krestore *r, int64_t silence_ms)
     }
 }
 
-// The owner goes on with its backups while it restores an earlier state.
-static int take_over(struct krestore *r)
+int krestore_take_prefix(struct krestore *r, bool writes_claim, bool is_restoring)
 {
     struct kshell *k = r->k;
     const struct restore_cluster_response_owner *owner = &r->first->owner;
     int code = await_silence(r);
-    if (code == CLI_OK &&
-        (!owner->is_self || (!k->args.n && (owner->is_restoring || !r->until_ms)))) {
+    if (code == CLI_OK && writes_claim) {
         struct restore_cluster_request q = {KSAVED_TAKE, .owner = owner->id,
-                                            .is_restoring = !k->args.n};
+                                            .is_restoring = is_restoring};
         krestore_step(r, q, &code);
     }
     if (code == CLI_OK && !owner->is_self) {
@@ -301,6 +299,15 @@ static int take_over(struct krestore *r)
                  "the prefix is taken over; waiting until the former owner's lease has ended");
     }
     return code == CLI_OK ? await_brokers(r, owner->silence_ms) : code;
+}
+
+// The owner goes on with its backups while it restores an earlier state.
+static int take_over(struct krestore *r)
+{
+    const struct restore_cluster_response_owner *owner = &r->first->owner;
+    bool is_whole = !r->k->args.n;
+    return krestore_take_prefix(
+        r, !owner->is_self || (is_whole && (owner->is_restoring || !r->until_ms)), is_whole);
 }
 
 // ---- carrying out

@@ -70,6 +70,9 @@ const struct restore_cluster_response *krestore_step(struct krestore *r,
 int krestore_read(struct krestore *r, const struct restore_point *other, int32_t object,
                   void **content, int64_t *time_ms, const char **why);
 int krestore_read_cluster(struct krestore *r, const char **why); // into r->saved, in the same way
+// Waits until the owner of r->first is silent, writes the claim, and waits until all brokers may
+// write. `tier claim` uses it, too.
+int krestore_take_prefix(struct krestore *r, bool writes_claim, bool is_restoring);
 
 int krestore_choose(struct krestore *r); // the backup and the topics
 int krestore_list_points(struct krestore *r);
