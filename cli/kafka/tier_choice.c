@@ -78,7 +78,7 @@ static void print_points(struct krestore *r, const struct restore_cluster_respon
     }
     if (a->points_n) {
         out_note(&k->out, "--at takes any time from %s on; the newest point is of %s",
-                 kshell_time_text(k, a->points[0].time_ms + 999),
+                 kshell_time_text(k, a->points[0].time_ms),
                  kshell_time_text(k, a->points[a->points_n - 1].time_ms));
     }
 }
@@ -108,6 +108,8 @@ static int ask_for_point(struct krestore *r, struct restore_cluster_request q)
     const struct restore_cluster_response *a = r->knows_points ? krestore_step(r, q, &code) : NULL;
     r->choice = a ? a->choice : r->choice;
     r->earlier = a && a->points_n ? a->points : NULL;
+    int64_t round = r->choice.skipped ? r->choice.flawed_round : r->choice.point.round;
+    r->newest_round = round > r->newest_round ? round : r->newest_round;
     if (r->choice.point.name.n) {
         r->generation = r->choice.point.generation;
     }
@@ -440,6 +442,24 @@ static void tell(struct krestore *r)
                  c->gapless.name.n ? "the newest without gaps is " : "no recent one is without",
                  c->gapless.name.n ? point_text(r, &c->gapless) : "");
     }
+}
+
+// A cluster that stops writes a last point, perhaps while the operator reads the question.
+int krestore_check_choice(struct krestore *r)
+{
+    const struct restore_choice *c = &r->choice;
+    if (r->first->owner.is_self || r->until_ms || !c->point.name.n) {
+        return CLI_OK;
+    }
+    int code;
+    const struct restore_cluster_response *a =
+        krestore_step(r, (struct restore_cluster_request){.step = KSAVED_POINTS}, &code);
+    const struct restore_point *last = a && a->points_n ? &a->points[a->points_n - 1] : NULL;
+    return last && is_same(&last->generation, &r->generation) && last->round > r->newest_round
+               ? kshell_refuse(r->k,
+                               "the former owner has written %s meanwhile; repeat the command",
+                               point_text(r, last))
+               : code;
 }
 
 int krestore_choose(struct krestore *r)

@@ -473,6 +473,21 @@ static void print_text(struct krestore *r)
 static int report(struct krestore *r, int code)
 {
     (r->k->out.json ? print_json : print_text)(r);
+    int32_t present = 0;
+    for (int32_t i = 0; i < r->topics_n; i++) {
+        present += r->topics[i].state == KRESTORE_PRESENT && !r->topics[i].is_copy;
+    }
+    if (present && r->until_ms && !r->is_repeated) {
+        out_note(&r->k->out,
+                 "the topics that are present have not gone back in time; --as restores "
+                 "one under another name");
+    }
+    if (code != CLI_OK && r->k->args.n && r->choice.point.name.n) {
+        out_note(&r->k->out,
+                 "brokers go on with what they have begun; repeat the command with "
+                 "--point %lld",
+                 (long long)r->choice.point.round);
+    }
     if (code != CLI_OK || !r->failures.n) {
         return code;
     }
@@ -514,6 +529,7 @@ static int run(struct krestore *r)
     if (code == CLI_OK) {
         code = r->is_read_only ? read_present(r) : take_over(r);
     }
+    code = code == CLI_OK && !r->is_read_only ? krestore_check_choice(r) : code;
     return code == CLI_OK ? report(r, execute(r)) : code;
 }
 

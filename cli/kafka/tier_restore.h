@@ -45,6 +45,7 @@ struct krestore {
     struct kmsg_uuid generation;
     struct restore_choice choice; // its point has no name if an earlier release wrote the backup
     int64_t until_ms;
+    int64_t newest_round;                // that the choice has considered
     const struct restore_point *earlier; // or NULL; no restored offset is ahead of this point's
     const struct saved_cluster *saved;
     int64_t saved_ms;
@@ -74,7 +75,8 @@ int krestore_read_cluster(struct krestore *r, const char **why); // into r->save
 // write. `tier claim` uses it, too.
 int krestore_take_prefix(struct krestore *r, bool writes_claim, bool is_restoring);
 
-int krestore_choose(struct krestore *r); // the backup and the topics
+int krestore_choose(struct krestore *r);       // the backup and the topics
+int krestore_check_choice(struct krestore *r); // after the takeover
 int krestore_list_points(struct krestore *r);
 
 // These return an exit code, which is CLI_OK also if they have added failures.

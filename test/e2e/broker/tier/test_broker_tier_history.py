@@ -203,6 +203,23 @@ def test_a_copy_that_lacks_objects_restores_to_its_newest_complete_point(origina
         check_exactly(moved(orders, c))
 
 
+def test_a_point_that_appears_during_the_takeover_is_not_lost(original, tmp_path):
+    with (copy_of(original.c.store, tmp_path, stores.FaultyS3) as bucket,
+          empty_cluster(tmp_path, bucket) as c):
+        name = max(points.names_in(bucket, points.POINTS))
+        last, wanted = bucket.get(name), points.newest(bucket)["round"]
+        bucket.delete(name)
+
+        def writes_it(method, key):
+            if (method, key) == ("PUT", points.OWNER):
+                bucket.put(name, last)
+            return False
+
+        with bucket.failing(stores.DOWN, writes_it):
+            assert "repeat the command" in refusal(c)
+        assert restore(c)["point"] == wanted
+
+
 @pytest.mark.long
 def test_a_gap_is_reported_and_no_offset_is_ahead_of_it(tmp_path):
     store = stores.Folder(tmp_path / "bucket")
