@@ -54,7 +54,7 @@ class Relay:
         self.listener.close()
 
     def is_request(self, data: bytes) -> bool:
-        return data.startswith((b"GET /", b"PUT /", b"DELETE /"))
+        return data.startswith((b"GET /", b"PUT /", b"POST /", b"HEAD /", b"DELETE /"))
 
     def accept(self) -> None:
         with contextlib.suppress(OSError):
@@ -91,6 +91,39 @@ class Relay:
             client.shutdown(socket.SHUT_RDWR)
         os.close(out)
         os.close(into)
+
+
+def objects_in(minio: stores.MinIO, prefix: str) -> dict[str, int]:
+    """The sizes of the first thousand objects, by their names."""
+    page = ElementTree.fromstring(minio.must("GET", f"?list-type=2&prefix={stores.quote(prefix)}"))
+    return {item.findtext("{*}Key", ""): int(item.findtext("{*}Size", ""))
+            for item in page.iterfind("{*}Contents")}
+
+
+def download(port: int, sizes: Mapping[str, int]) -> float:
+    """Reads these objects in parallel. Returns MB a second."""
+    def work(_: int) -> int:
+        got, room = 0, bytearray(DOWNLOAD_PART)
+        with contextlib.closing(http.client.HTTPConnection(host)) as conn:
+            for target, at in left:
+                conn.request("GET", target, headers={
+                    **stores.signed("GET", target, host),
+                    "range": f"bytes={at}-{at + DOWNLOAD_PART - 1}"})
+                response = conn.getresponse()
+                if response.status != http.HTTPStatus.PARTIAL_CONTENT:
+                    raise servers.Failed(f"MinIO refuses {target}: {response.status}")
+                got += response.readinto(room)
+        return got
+
+    host = f"127.0.0.1:{port}"
+    parts = [(f"/{stores.BUCKET}/{name}", at) for name, size in sizes.items()
+             for at in range(0, size, DOWNLOAD_PART)]
+    left, begin = iter(parts), time.monotonic()
+    with ThreadPoolExecutor(DOWNLOAD_THREADS) as pool:
+        total = sum(pool.map(work, range(DOWNLOAD_THREADS)))
+    if total != sum(sizes.values()):
+        raise servers.Failed(f"the download has {total} of {sum(sizes.values())} bytes")
+    return total / 1e6 / (time.monotonic() - begin)
 
 
 class TieredKafka(kafka.Kafka):
@@ -159,34 +192,7 @@ class Tiered(Brokers):
     def delete_topics(self) -> None:
         self.end()
 
-    def objects(self, topic: str) -> dict[str, int]:
-        """The sizes of a topic's first objects with records in MinIO, by their names."""
-        page = ElementTree.fromstring(self.minio.must("GET", f"?list-type=2&prefix={topic}-"))
-        sizes = {item.findtext("{*}Key", ""): int(item.findtext("{*}Size", ""))
-                 for item in page.iterfind("{*}Contents")}
-        return {name: size for name, size in sizes.items() if name.endswith(".log")}
-
     def download(self, topic: str) -> float:
-        """Reads those objects in parallel, on the way that the broker has. Returns MB a second."""
-        def work(_: int) -> int:
-            got, room = 0, bytearray(DOWNLOAD_PART)
-            with contextlib.closing(http.client.HTTPConnection(host)) as conn:
-                for target, at in left:
-                    conn.request("GET", target, headers={
-                        **stores.signed("GET", target, host),
-                        "range": f"bytes={at}-{at + DOWNLOAD_PART - 1}"})
-                    response = conn.getresponse()
-                    if response.status != http.HTTPStatus.PARTIAL_CONTENT:
-                        raise servers.Failed(f"MinIO refuses {target}: {response.status}")
-                    got += response.readinto(room)
-            return got
-
-        host, sizes = f"127.0.0.1:{self.store_port}", self.objects(topic)
-        parts = [(f"/{stores.BUCKET}/{name}", at) for name, size in sizes.items()
-                 for at in range(0, size, DOWNLOAD_PART)]
-        left, begin = iter(parts), time.monotonic()
-        with ThreadPoolExecutor(DOWNLOAD_THREADS) as pool:
-            total = sum(pool.map(work, range(DOWNLOAD_THREADS)))
-        if total != sum(sizes.values()):
-            raise servers.Failed(f"the download has {total} of {sum(sizes.values())} bytes")
-        return total / 1e6 / (time.monotonic() - begin)
+        """Reads a topic's records on the way that the broker has. Returns MB a second."""
+        sizes = objects_in(self.minio, topic + "-")
+        return download(self.store_port, {n: sizes[n] for n in sizes if n.endswith(".log")})
