@@ -52,7 +52,7 @@ static void read_point(struct slice bytes)
                 use_entry(p, kpoint_partition(p, &p->topics[i].id, k));
             }
         }
-        kpoint_encode(p, &again);
+        must(!kpoint_encode(p, &again));
         must(!kpoint_decode(buf_slice(&again), &mem, &same));
         must(same->topics_n == p->topics_n);
     }

@@ -131,12 +131,15 @@ def cases_of_findings(rule):
     fired = {"exp_labels": labels | rule["labels"], "exp_annotations": {"summary": summary}}
     least = int(rule["expr"].split()[-1]) + 1
     gauge = 'reeve_broker_finding{{job="k",instance="a",kind="{}"}}'.format
+    minutes = 24 * 60 if rule.get("for") == "1d" else 60
     return [{"name": kind, "interval": "1m",
-             "input_series": [{"series": gauge(kind), "values": f"0 {least}x60 {least - 1}"},
-                              {"series": gauge("another"), "values": "3x62"}],
+             "input_series": [{"series": gauge(kind),
+                               "values": f"0 {least}x{minutes} {least - 1}"},
+                              {"series": gauge("another"), "values": f"3x{minutes + 2}"}],
              "alert_rule_test": [
-                 {"eval_time": "61m", "alertname": rule["alert"], "exp_alerts": [fired]},
-                 {"eval_time": "62m", "alertname": rule["alert"]}]} for kind in kinds]
+                 {"eval_time": f"{minutes + 1}m", "alertname": rule["alert"],
+                  "exp_alerts": [fired]},
+                 {"eval_time": f"{minutes + 2}m", "alertname": rule["alert"]}]} for kind in kinds]
 
 
 def test_each_rule_fires_and_stays_silent(tmp_path):

@@ -12,7 +12,7 @@ from harness import free_port, poll_until
 from kclient import Client
 from logins import AUTHORIZER, PLAIN
 from smalldisk import SmallDisk
-from tiered import TieredCluster
+from tiered import NO_HISTORY, TieredCluster
 
 DELAY = "log.segment.delete.delay.ms"
 DAY_MS = 86400000
@@ -172,7 +172,7 @@ def test_brokers_that_are_down(tmp_path):
 
 @pytest.mark.parametrize("end", ["undelete", "purge"])
 def test_the_objects_of_a_tiered_topic_wait(tmp_path, end):
-    with TieredCluster(tmp_path, ["broker,controller"], {DELAY: DAY_MS}) as c:
+    with TieredCluster(tmp_path, ["broker,controller"], {**NO_HISTORY, DELAY: DAY_MS}) as c:
         s = Site(c)
         log = c.topic("t").fill(35)
         brief = c.topic("brief", {"file.delete.delay.ms": 300}).fill(15)
@@ -193,7 +193,7 @@ def test_the_objects_of_a_tiered_topic_wait(tmp_path, end):
 
 @pytest.mark.long
 def test_an_undelete_revokes_the_removal_of_objects(tmp_path):
-    with TieredCluster(tmp_path, ["broker,controller"], {DELAY: 10000}) as c:
+    with TieredCluster(tmp_path, ["broker,controller"], {**NO_HISTORY, DELAY: 10000}) as c:
         s = Site(c)
         (node,), log = s.nodes, c.topic("t").fill(35)
         log.wait_offloaded()

@@ -67,14 +67,15 @@ def test_tiering_is_turned_off_and_on_again_and_a_partition_is_added(alone):
 def test_a_power_cut_takes_records_that_are_copied_already(tmp_path):
     with TieredCluster(tmp_path, ALONE) as c:
         log, node = c.start().topic("cut", KEEPS_LOCAL).fill(25), c.nodes[0]
-        log.wait_remote(0, 10)
+        assert log.wait_uploaded() == 20
         node.kill()
         for file in node.folders("cut-0/*20.*") + node.folders("*-checkpoint"):
             file.unlink()
         os.truncate(node.folders("cut-0/*10.log")[0], 5 * BATCH_BYTES)
         node.start()
-        log.me, log.records = None, {at: value for at, value in log.records.items() if at < 15}
-        log.fill(20).configure(TIERED)
+        log.me, log.records = None, {at: value for at, value in log.records.items() if at < 20}
+        assert log.offset(LATEST) == 20  # the bucket has given it five
+        log.fill(15).configure(TIERED)
         assert log.wait_offloaded() == 30
         log.check()
 

@@ -89,7 +89,8 @@ def test_a_round_costs_few_requests_and_an_idle_cluster_writes_no_point(tmp_path
     with stores.FaultyS3(tmp_path / "store") as store, empty_cluster(tmp_path, store, 2) as c:
         shell(c).ok("topic", "create", "users", "--partitions", 100, "-c", "cleanup.policy=compact")
         for _ in range(3):
-            shell(c).ok("produce", "users", "-K", ":", input="".join(f"{n}:x\n" for n in range(999)))
+            shell(c).ok("produce", "users", "-K", ":",
+                        input="".join(f"{n}:x\n" for n in range(999)))
             wait_all_saved(c)
         before = writes()
         assert sum(p["saved"]["end"] for p in newest(store)["topics"][0]["partitions"]) == 3 * 999
@@ -121,7 +122,8 @@ def test_an_offline_partition_and_its_transaction_are_reported_while_the_rest_go
         wait_saved(busy.fill(3, key=b"k"))
         c.wait(lambda: "lonely-0" in gaps() and "stuck" in gaps(), gaps)
         assert (saved(lonely)["gap"], saved(lonely)["saved"]["end"]) == (OFFLINE, 3)
-        c.wait(lambda: b"restore_point_has_gaps" in shell(c).run("status", "--json").stdout, "the status tells")
+        c.wait(lambda: b"restore_point_has_gaps" in shell(c).run("status", "--json").stdout,
+               "the status tells")
 
         with restored(tmp_path, copy_of(c.store, tmp_path)) as new:
             assert "lonely-0" in str(new.report) and "stuck" in str(new.report), new.report

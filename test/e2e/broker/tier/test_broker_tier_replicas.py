@@ -16,7 +16,14 @@ import stores
 import timeouts
 from administer import move_logs
 from cluster import EMBEDDED, OWN, ZOOKEEPER
-from tiered import FIRST_LOCAL, KEEPS_LOCAL, LOG, SEGMENT_BYTES, TieredCluster
+from tiered import (
+    FIRST_LOCAL,
+    KEEPS_LOCAL,
+    LOG,
+    NO_HISTORY,
+    SEGMENT_BYTES,
+    TieredCluster,
+)
 
 FOLLOWS_LAST = "follower.fetch.last.tiered.offset.enable"
 MODES = {"combined": (OWN, ["broker,controller"] * 3, None),
@@ -196,7 +203,8 @@ def test_the_life_of_a_topic_in_each_mode(tmp_path, mode):
             stack.callback(service.kill)
             service.start()
         session = {"zookeeper.session.timeout.ms" if kind else "broker.session.timeout.ms": 4000}
-        c = stack.enter_context(TieredCluster(tmp_path, roles, session, mode=mode, service=service))
+        c = stack.enter_context(TieredCluster(tmp_path, roles, NO_HISTORY | session, mode=mode,
+                                              service=service))
         log = c.start().wait_brokers_known().topic("life").fill(35)
         log.wait_offloaded()
         log.leader().restart(kill=True)

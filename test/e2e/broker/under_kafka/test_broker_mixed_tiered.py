@@ -30,6 +30,7 @@ def mixed(request, tmp_path):
         c.start().wait_brokers_known()
         yield c
         c.check_kafka_follows_list()
+        assert "Unexpected api key: 30022" not in c.brokers[0].log(0), "it got a BackupRound"
 
 
 def topic(c, name, *nodes):

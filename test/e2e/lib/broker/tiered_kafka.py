@@ -11,7 +11,7 @@ import harness
 from cluster import KRAFT
 from kafka_java import HERE, RELEASE_3, RELEASE_4, class_path
 from nodes import KAFKA
-from tiered import METADATA_TOPIC, TieredCluster
+from tiered import METADATA_TOPIC, NO_HISTORY, TieredCluster
 
 AIVEN = "io.aiven.kafka.tieredstorage."
 REAL_PLUGIN = os.environ.get("REEVE_AIVEN_PLUGIN")
@@ -37,7 +37,8 @@ class SharedCluster(TieredCluster):
             "rsm.config.key.prefix": "cluster/", "rsm.config.chunk.size": 700,
             "rsm.config.compression.enabled": "true" if REAL_PLUGIN else None,
             "remote.log.manager.task.interval.ms": 300, "log.retention.check.interval.ms": 300,
-            "log.initial.task.delay.ms": 300, **(properties or {})}, mode=mode, **more)
+            "log.initial.task.delay.ms": 300, **NO_HISTORY, **(properties or {})},
+            mode=mode, **more)
 
     def wait_list_exists(self):
         self.wait(lambda: all((METADATA_TOPIC, 0) in n.partitions() for n in self.live()),

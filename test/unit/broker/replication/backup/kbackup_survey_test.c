@@ -471,7 +471,7 @@ static const char *put_point(struct rig *r, const struct backup_point *p)
     struct buf bytes = {0};
     struct kpoint_name name = kpoint_name_of(p);
     const char *object = kpoint_name_fmt(&r->mem, PREFIX, &name);
-    kpoint_encode(p, &bytes);
+    assert_int_equal(kpoint_encode(p, &bytes), ERR_OK);
     assert_int_equal(kbucket_put(&r->call, object, buf_slice(&bytes)), ERR_OK);
     assert_int_equal(kbucket_put(&r->call, pack_name(r, p->round), SLICE_LIT("pack")), ERR_OK);
     buf_fini(&bytes);
