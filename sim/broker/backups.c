@@ -152,7 +152,7 @@ static struct ledger_point in_ledger(const struct cluster *c, const struct point
         arena_alloc(mem, ((size_t)p->is->topics_n * PARTITIONS_MAX + 1) * sizeof(*logs));
     struct ledger_point to = {.name = p->name,
                               .logs = logs,
-                              .has_gaps = p->is->gap_count > 0,
+                              .has_gaps = p->is->gap_count > 0 || c->truth.rewinding,
                               .has_cut = p->has_cut,
                               .is_lossless = c->stage != STAGE_DRILL && !c->truth.has_losses};
     for (const struct backup_topic *t = p->is->topics; t < p->is->topics + p->is->topics_n; t++) {
