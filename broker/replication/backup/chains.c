@@ -22,12 +22,17 @@ static bool is_compacted(const struct backup_fact *f)
     return f->tombstone_ms >= 0;
 }
 
+// NULL: the extent is empty, or this round has copied it.
+static const struct backup_pack *pack_of(const struct kchains *pl, const struct backup_extent *e)
+{
+    const struct backup_point *last = pl->last;
+    return e->size ? kpoint_pack(last->packs, (size_t)last->packs_n, e->round, e->nonce) : NULL;
+}
+
 static int flags_of(const struct kchains *pl, const struct backup_extent *e)
 {
-    const struct backup_pack *all = pl->last->packs;
-    const struct backup_pack *pack =
-        e->size ? kpoint_pack(all, (size_t)pl->last->packs_n, e->round, e->nonce) : NULL;
-    return pack ? pl->pack_flags[pack - all] : 0;
+    const struct backup_pack *pack = pack_of(pl, e);
+    return pack ? pl->pack_flags[pack - pl->last->packs] : 0;
 }
 
 static bool has_flag(const struct kchains *pl, const struct backup_chain *c, int flag)
@@ -42,7 +47,7 @@ static bool has_flag(const struct kchains *pl, const struct backup_chain *c, int
 static void begin_next(const struct kchains *pl, struct backup_partition *p)
 {
     p->next = arena_alloc(pl->mem, sizeof(*p->next));
-    *p->next = (struct backup_chain){.end = p->log.floor, .as_of_ms = pl->cut_ms};
+    *p->next = (struct backup_chain){.end = p->log.floor};
 }
 
 bool kchains_is_possible(const struct backup_fact *f)
@@ -84,7 +89,7 @@ static int64_t common_end(const struct backup_partition *p, const struct backup_
 }
 
 // Leaves the extents that end above the floor and not above `end`, if they have the floor.
-static void trim(const struct kchains *pl, struct backup_chain *c, int64_t floor, int64_t end)
+static void trim(struct backup_chain *c, int64_t floor, int64_t end)
 {
     while (c->extents_n && c->extents[c->extents_n - 1].end > end) {
         c->extents_n--;
@@ -96,7 +101,7 @@ static void trim(const struct kchains *pl, struct backup_chain *c, int64_t floor
     if (c->extents_n && c->extents[0].start <= floor) {
         c->end = c->extents[c->extents_n - 1].end;
     } else {
-        *c = (struct backup_chain){.end = floor, .as_of_ms = pl->cut_ms};
+        *c = (struct backup_chain){.end = floor, .as_of_ms = c->as_of_ms};
     }
 }
 
@@ -104,7 +109,7 @@ void kchains_skip(const struct kchains *pl, struct backup_partition *p, enum kpo
 {
     p->gap = (int8_t)gap;
     if (p->saved.as_of_ms < 0) {
-        p->saved.as_of_ms = pl->last->time_ms;
+        p->saved.as_of_ms = pl->last->time_ms ? pl->last->time_ms : pl->cut_ms;
     }
 }
 
@@ -120,10 +125,10 @@ int64_t kchains_observe(const struct kchains *pl, struct backup_partition *p,
     }
     kchains_skip(pl, p, KPOINT_BEHIND);
     p->log = f->log;
-    trim(pl, &p->saved, f->log.floor, diverges && is_compacted(f) ? 0 : common);
+    trim(&p->saved, f->log.floor, diverges && is_compacted(f) ? 0 : common);
     p->is_broken &= p->saved.extents_n > 0;
     if (p->next) {
-        trim(pl, p->next, f->log.floor, f->end);
+        trim(p->next, f->log.floor, f->end);
     } else if (p->is_broken) {
         begin_next(pl, p);
     }
@@ -236,12 +241,23 @@ static void splice(const struct kchains *pl, struct backup_chain *c, int32_t fir
     c->end = v[n - 1].end;
 }
 
+// When the chain last had the whole log, or when its oldest extent was read if that is later.
+static int64_t known_until(const struct kchains *pl, const struct backup_chain *c)
+{
+    int64_t oldest_ms = pl->cut_ms;
+    for (int32_t i = 0; i < c->extents_n; i++) {
+        const struct backup_pack *pack = pack_of(pl, &c->extents[i]);
+        oldest_ms = pack && pack->written_ms < oldest_ms ? pack->written_ms : oldest_ms;
+    }
+    return oldest_ms > c->as_of_ms ? oldest_ms : c->as_of_ms;
+}
+
 // False: the chain may have a record whose tombstone the copy lacks.
 static bool append(const struct kchains *pl, struct backup_chain *c, const struct backup_fact *f,
                    const struct backup_copy *copy)
 {
     bool is_late = is_compacted(f) && !f->is_damaged && c->extents_n &&
-                   pl->now_ms - c->as_of_ms >= f->tombstone_ms;
+                   pl->now_ms - known_until(pl, c) >= f->tombstone_ms;
     for (int32_t i = 0; i < copy->extents_n && is_late; i++) {
         if (copy->extents[i].is_sparse) {
             return false;

@@ -16,7 +16,7 @@ enum { OFFSETS = 3000, PACKS = 20000, KEYS = 12, RECORD_BYTES = 100, ROUND_MS = 
 struct record {
     int key;
     bool is_tombstone, is_removed;
-    int64_t ms;
+    int64_t horizon_ms; // of a tombstone; the first compaction that meets it sets this
 };
 
 static struct world {
@@ -49,7 +49,7 @@ static void append(int n)
 {
     for (; n > 0 && w.fact.end < OFFSETS; n--) {
         w.log[w.fact.end++] = (struct record){(int)rng_below(&w.rng, KEYS),
-                                              rng_chance(&w.rng, 1, 4), false, w.now_ms};
+                                              rng_chance(&w.rng, 1, 4), false, 0};
     }
 }
 
@@ -59,8 +59,8 @@ static void compact(void)
     w.fact.active_base = w.fact.end;
     for (int64_t i = w.fact.end; i-- > 0;) {
         struct record *r = &w.log[i];
-        r->is_removed |=
-            is_seen[r->key] || (r->is_tombstone && w.now_ms - r->ms > w.fact.tombstone_ms);
+        r->horizon_ms = r->horizon_ms ? r->horizon_ms : w.now_ms + w.fact.tombstone_ms;
+        r->is_removed |= is_seen[r->key] || (r->is_tombstone && r->horizon_ms <= w.now_ms);
         is_seen[r->key] = true;
     }
 }
@@ -78,7 +78,7 @@ static struct backup_copy copy_log(const struct backup_want *want, int64_t most)
     assert_true(id < PACKS);
     struct backup_extent *e = arena_alloc(&w.mem, sizeof(*e));
     *e = (struct backup_extent){.start = want->from, .end = end, .nonce = id};
-    w.packs[id].nonce = id;
+    w.packs[id] = (struct backup_pack){.nonce = id, .written_ms = w.now_ms};
     w.contents[id] = arena_alloc(&w.mem, (size_t)(end - e->start) + 1);
     for (int64_t i = e->start; i < end; i++) {
         w.contents[id][i - e->start] = !w.log[i].is_removed;
@@ -173,6 +173,23 @@ static void test_a_backlog_is_a_gap_with_the_time_of_the_last_whole_copy(void **
     run_round(10);
     assert_int_equal(w.saved.gap, KPOINT_WHOLE);
     assert_int_equal(w.saved.saved.as_of_ms, -1);
+}
+
+// A restore takes the groups' offsets from that time.
+static void test_the_first_records_of_a_partition_are_such_a_backlog(void **state)
+{
+    (void)state;
+    for (int64_t most = 0; most < 2; most++) {
+        begin(1, -1);
+        w.now_ms = 7000;
+        run_round(OFFSETS);
+        append(5);
+        for (int i = 0; i < 3; i++) {
+            run_round(most);
+            assert_int_equal(w.saved.gap, KPOINT_BEHIND);
+            assert_int_equal(w.saved.saved.as_of_ms, 7000);
+        }
+    }
 }
 
 static void test_a_new_leader_keeps_the_common_history(void **state)
@@ -308,6 +325,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_partition_has_few_extents_and_copies),
         cmocka_unit_test(test_an_idle_partition_comes_to_rest),
         cmocka_unit_test(test_a_backlog_is_a_gap_with_the_time_of_the_last_whole_copy),
+        cmocka_unit_test(test_the_first_records_of_a_partition_are_such_a_backlog),
         cmocka_unit_test(test_a_new_leader_keeps_the_common_history),
         cmocka_unit_test(test_records_below_the_floor_leave_the_chain),
         cmocka_unit_test(test_extents_leave_packs_that_are_lost_or_old_and_dirty),
