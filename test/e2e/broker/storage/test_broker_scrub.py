@@ -60,7 +60,9 @@ def test_a_new_replica_gets_all_records_from_two_damaged_ones(c):
     shutil.rmtree(third.folders("t-0")[0])
     c.start([third])
     c.wait(lambda: len(segments(third)) == len(c.whole), "the new replica has caught up")
-    assert [t["repaired"] for t in c.shell.json("topic", "verify", "t")["topics"]] == [1]
+    assert segments(second)[2].read_bytes() != c.whole[2]
+    c.shell.ok("topic", "verify", "t")
+    assert segments(second)[2].read_bytes() == c.whole[2]
     wait_whole(c)
 
 
