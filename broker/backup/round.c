@@ -59,8 +59,7 @@ static bool awaits_fewer_gaps(const struct kround *r)
 
 static bool takes_part(const struct kdraft_broker *b, enum kround_step step)
 {
-    return step == KROUND_JOIN ||
-           (step == KROUND_DONE ? b->responses[KROUND_JOIN] != NULL : b->failure == NULL);
+    return step == KROUND_DONE ? b->responses[KROUND_JOIN] != NULL : b->failure == NULL;
 }
 
 static void fill_request(const struct kround *r, const struct kdraft_broker *b,
@@ -517,9 +516,13 @@ struct kround *kround_begin(struct krounds *all, void (*done)(struct kround *r))
     r->calls = arena_zalloc(&r->mem, room * sizeof(struct kcall *));
     d->brokers[d->brokers_n++].id = meta->self.id;
     for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
-        int32_t id = meta->brokers->brokers[i].id;
-        if (id != meta->self.id && kbrokers_is_up(meta, id)) {
-            d->brokers[d->brokers_n++].id = id;
+        const struct kcluster_broker *b = &meta->brokers->brokers[i];
+        if (b->id != meta->self.id && kbrokers_is_up(meta, b->id)) {
+            // Kafka would log a stack trace for each request.
+            d->brokers[d->brokers_n++] =
+                (struct kdraft_broker){.id = b->id,
+                                       .saves_nothing = !b->is_reeve,
+                                       .failure = b->is_reeve ? NULL : "it is Apache Kafka"};
         }
     }
     ktask_init(&r->task, remote->client, NULL);

@@ -115,7 +115,7 @@ def test_a_segment_that_expires_while_it_is_read_is_no_loss(alone):
 
 @pytest.mark.long
 def test_a_start_that_a_crash_has_set_back_is_no_loss(tmp_path):
-    with TieredCluster(tmp_path, ALONE) as c:
+    with TieredCluster(tmp_path, ALONE, NO_HISTORY) as c:
         log, node = c.start().topic("back").fill(25), c.nodes[0]
         log.wait_offloaded()
         (checkpoint,) = node.folders("log-start-offset-checkpoint")

@@ -180,8 +180,8 @@ def test_ten_times_the_disks_and_a_return_from_the_bucket(tmp_path):
         for disk in disks:
             shutil.rmtree(f"{disk.outside}/data")
         c.start().settle()
-        command = re.search(r"## Restoring a cluster.*?^ +reeve kafka (.*?)$", MANUAL.read_text(),
-                            re.DOTALL | re.MULTILINE)[1]
+        command = re.search(r"## Restoring a cluster.*?Run `reeve kafka (.*?)`", MANUAL.read_text(),
+                            re.DOTALL)[1]
         print(kshell.Shell(c.addresses).ok(*command.split(), "--yes"))
         assert read_as_group(c.nodes[1]) == [unread] * PARTITIONS
         assert read_all(c.nodes[0]) == stored

@@ -236,6 +236,9 @@ class Log:
 
     def wait_remote(self, *starts):
         """Waits until the bucket has these segments, and no other object of a segment."""
+        if set(self.remote()) - set(starts):
+            assert any(key in self.cluster.brokers[0].properties for key in NO_HISTORY), \
+                "a restore point may hold the segment for a day"
         self.wait(lambda: self.remote() == list(starts) and len(self.objects()) == 3 * len(starts),
                   f"the bucket has only {starts}")
 
