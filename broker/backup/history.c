@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/backup/history.h"
 
+#include <stdlib.h>
+
+#include "broker/metadata/saved.h"
 #include "broker/replication/backup/state.h"
 #include "broker/storage/tier/manifest.h"
 
@@ -39,16 +42,102 @@ static void add_dropped(const struct backup_point *p, struct arena *mem, struct 
     }
 }
 
-// The deletion of such a topic may still be under way, and would remove its objects.
-static void add_spent(const struct backup_point *p, struct arena *mem, struct restore_choice *to)
+// ---- ids that a restored topic must not get
+
+// A topic of the chosen point.
+struct candidate {
+    struct kmsg_uuid id; // first
+    int32_t partitions;
+    int64_t last_round; // of the last point that has its records, until that is read; -1: none
+    bool is_spent;
+};
+
+struct candidates {
+    struct candidate *v;
+    size_t n;
+};
+
+static int compare_ids(const void *a, const void *b)
 {
-    to->spent_ids = arena_alloc(mem, ((size_t)p->topics_n + 1) * sizeof(*to->spent_ids));
-    for (int32_t i = 0; i < p->topics_n; i++) {
-        if (!kchoice_is_gone(&p->topics[i])) {
-            to->spent_ids[to->spent_ids_n++] = p->topics[i].id;
+    return memcmp(a, b, sizeof(struct kmsg_uuid));
+}
+
+static const struct saved_cluster *cluster_of(const struct backup_point *p, struct arena *mem)
+{
+    int64_t time_ms;
+    const struct saved_cluster *c = ksaved_decode(p->cluster, KSAVED_CLUSTER, mem, &time_ms);
+    return c ? c : kmsg_make(mem, &kmsg_saved_cluster, 1);
+}
+
+static struct candidates find_candidates(const struct kchoice *c, bool is_own, struct arena *mem)
+{
+    const struct saved_cluster *then = cluster_of(c->point, mem);
+    struct candidates all = {arena_alloc(mem, ((size_t)then->topics_n + 1) * sizeof(*all.v)), 0};
+    for (const struct saved_topic *t = then->topics; t < then->topics + then->topics_n; t++) {
+        const struct backup_topic *now = kpoint_topic(c->newest, &t->id);
+        // The deletion of a topic of this cluster may be under way, and would remove its objects.
+        all.v[all.n++] = (struct candidate){t->id, t->partitions, now ? now->last_round : -1,
+                                            .is_spent = is_own && now && !kchoice_is_gone(now)};
+    }
+    qsort(all.v, all.n, sizeof(*all.v), compare_ids);
+    return all;
+}
+
+// A partition that is added again begins at leader epoch 0, like the one that a later point has.
+// Nothing would tell the records of the two apart.
+static void note_growth(struct candidates all, const struct backup_point *later, struct arena *mem)
+{
+    const struct saved_cluster *c = cluster_of(later, mem);
+    for (const struct saved_topic *t = c->topics; t < c->topics + c->topics_n; t++) {
+        struct candidate *x = bsearch(&t->id, all.v, all.n, sizeof(*x), compare_ids);
+        const struct backup_topic *kept = kpoint_topic(later, &t->id);
+        if (x && (t->partitions > x->partitions || (kept && kept->partitions_n > x->partitions))) {
+            x->is_spent = true;
         }
     }
 }
+
+static enum err read_growth(const struct karchive *a, const struct kchoice *c,
+                            struct candidates all, int64_t round)
+{
+    struct arena mem = {0};
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < c->listing.points_n && !e; i++) {
+        struct backup_point *p;
+        if (c->listing.points[i].round == round &&
+            !(e = kpoint_get(a->call, a->prefix, &c->listing.points[i], &mem, &p))) {
+            note_growth(all, p, &mem);
+        }
+        e = e == ERR_NOTFOUND || e == ERR_CORRUPT ? ERR_OK : e;
+    }
+    for (size_t i = 0; i < all.n; i++) {
+        all.v[i].last_round = all.v[i].last_round == round ? -1 : all.v[i].last_round;
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+static enum err add_spent(const struct karchive *a, const struct kchoice *c, bool is_own,
+                          struct restore_choice *to)
+{
+    struct arena mem = {0};
+    struct candidates all = find_candidates(c, is_own, &mem);
+    enum err e = ERR_OK;
+    note_growth(all, c->newest, &mem);
+    to->spent_ids = arena_alloc(a->mem, (all.n + 1) * sizeof(*to->spent_ids));
+    for (const struct candidate *x = all.v; x < all.v + all.n && !e; x++) {
+        if (!x->is_spent && x->last_round > c->point->round) {
+            e = read_growth(a, c, all, x->last_round);
+        }
+        if (x->is_spent) {
+            to->spent_ids[to->spent_ids_n++] = x->id;
+        }
+    }
+    arena_fini(&mem);
+    return e;
+}
+
+// ---- gaps
 
 static enum err find_gapless(const struct karchive *a, const struct kchoice *c,
                              struct restore_choice *to)
@@ -135,6 +224,8 @@ static enum err find_safe_offsets(const struct karchive *a, const struct kchoice
     return e;
 }
 
+// ---- the responses
+
 enum err khistory_choose(const struct karchive *a, const struct restore_cluster_request *q,
                          const struct kmsg_uuid *own, struct restore_cluster_response *response)
 {
@@ -149,8 +240,8 @@ enum err khistory_choose(const struct karchive *a, const struct restore_cluster_
     to->skipped = c.skipped;
     to->flawed_round = c.flawed_round;
     to->flaw = arena_copy(a->mem, slice_str(c.flaw));
-    if (!e && c.newest && memcmp(&c.newest->generation, own, sizeof(*own)) == 0) {
-        add_spent(c.newest, a->mem, to);
+    if (!e && c.point && c.newest) {
+        e = add_spent(a, &c, memcmp(&c.newest->generation, own, sizeof(*own)) == 0, to);
     }
     if (!e && c.point) {
         struct kpoint_name name = kpoint_name_of(c.point);

@@ -360,6 +360,12 @@ static int add_topic(struct krestore *r, const struct saved_topic *saved, struct
     if (!exists && (!slice_eq(t->name, saved->name) || is_of_own_point || is_spent)) {
         make_copy(r, t, rng);
     }
+    if (t->is_copy && !as && !r->first->owner.is_self) {
+        out_note(&k->out,
+                 "%s has got more partitions after this point, so it comes back as a copy with a "
+                 "new id, and one broker downloads all of its records",
+                 kshell_text(k, t->name));
+    }
     return CLI_OK;
 }
 

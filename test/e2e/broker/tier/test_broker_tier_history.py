@@ -40,7 +40,7 @@ def states(report):
 
 def as_it_is(log, c=None, name=None):
     """Its present records, in another cluster or under another name."""
-    copy = Log(c or log.cluster, name or log.topic)
+    copy = Log(c or log.cluster, name or log.topic, log.index)
     copy.records, copy.written = dict(log.records), log.written
     return copy
 
@@ -101,6 +101,36 @@ def test_a_cluster_returns_to_an_earlier_time_and_stays_there(original, tmp_path
         logs[0].fill(30).wait_offloaded()
         save(c)
     with restored(tmp_path, copy_of(bucket, tmp_path)) as c:
+        for log in logs:
+            check_exactly(moved(log, c))
+
+
+def test_a_partition_that_is_added_again_is_not_mixed_with_the_former_one(tmp_path):
+    def grow(c, name, key):
+        shell(c).ok("topic", "alter", name, "--partitions", 2)
+        c.wait(lambda: (name, 1) in c.nodes[0].partitions(), "it has the partition")
+        log = Log(c, name, 1).fill(25, key=key)
+        log.wait_offloaded()
+        save(c)
+        return log
+
+    names = "kept", "deleted"
+    with empty_cluster(tmp_path, stores.Folder(tmp_path / "bucket")) as a:
+        firsts = [a.topic(name).fill(3) for name in (*names, "same")]
+        ids = [log.client.topic_id(log.topic) for log in firsts]
+        early = save(a)["round"]
+        former = [grow(a, name, b"former") for name in names][0]
+        shell(a).ok("topic", "delete", "deleted", "--yes")
+        a.wait(lambda: shell(a).json("tier", "restore", "--points")["dropped_topics"], "it is gone")
+        late = save(a)["round"]
+    with restored(tmp_path, copy_of(a.store, tmp_path), "--point", early) as b:
+        client = kclient.Client(b.brokers)
+        assert [client.topic_id(log.topic) in ids for log in firsts] == [False, False, True]
+        logs = [*firsts, *(grow(b, name, b"again") for name in names)]
+        restore(b, "kept", "--point", late, "--as", "former")
+        logs.append(as_it_is(former, b, "former"))
+        save(b)
+    with restored(tmp_path, copy_of(b.store, tmp_path)) as c:
         for log in logs:
             check_exactly(moved(log, c))
 
