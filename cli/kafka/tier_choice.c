@@ -9,6 +9,9 @@
 #include "base/slice_text.h"
 #include "cli/kafka/tier_restore.h"
 
+// A later --at is taken for a wrong time zone. It would restore the mistake that is to be undone.
+enum { FUTURE_MS = 60000 };
+
 static bool is_same(const struct kmsg_uuid *a, const struct kmsg_uuid *b)
 {
     return memcmp(a, b, sizeof(*a)) == 0;
@@ -155,6 +158,12 @@ static int choose_by_option(struct krestore *r)
         !kshell_time(k, "at", &r->until_ms)) {
         return CLI_USAGE;
     }
+    if (r->until_ms > k->env->wall.ms + FUTURE_MS && r->until_ms > r->first->now_ms + FUTURE_MS) {
+        return kshell_refuse(k,
+                             "--at is in the future; it is %s here, and a time of another zone "
+                             "needs Z or an offset such as +02:00",
+                             kshell_time_text(k, k->env->wall.ms));
+    }
     r->until_ms += kshell_has(k, "at") && !r->until_ms;
     int code = ask_for_point(r, q);
     const struct restore_point *p = &r->choice.point;
@@ -190,9 +199,10 @@ static int resume(struct krestore *r, const struct restore_point *p)
         return has_time ? code : read_point(r);
     }
     kshell_refuse(k,
-                  "a restore from %s has not ended; repeat it without --at, or take another point "
-                  "with --point, which leaves the topics that are restored already",
-                  point_text(r, p));
+                  "a restore from %s has not ended; %s another point with --point, which leaves "
+                  "the topics that are restored already",
+                  point_text(r, p),
+                  has_time ? "repeat it without --at, or take" : "if that is gone, take");
     return code == CLI_OK ? CLI_NO : code;
 }
 
@@ -205,7 +215,7 @@ struct match {
     enum rank rank;
     struct kmsg_uuid id;
     int64_t last_round; // -1: the point has it
-    int others;         // with that name, which the cluster lacks
+    int others;         // with that name
 };
 
 static void consider(struct krestore *r, struct match *best, const char *wanted, struct slice name,
@@ -218,7 +228,7 @@ static void consider(struct krestore *r, struct match *best, const char *wanted,
     }
     const struct kmanage_topic *is = kmanage_topic_find(&r->present, name);
     m.rank = m.rank != DROPPED && is && is_same(&is->id, &m.id) ? EXISTS : m.rank;
-    m.others = best->others + (best->rank > EXISTS && m.rank > EXISTS);
+    m.others = best->others + (best->rank != UNKNOWN && !is_same(&best->id, &m.id));
     best->others = m.others;
     if (m.rank > best->rank || (m.rank == best->rank && m.last_round > best->last_round)) {
         *best = m;
@@ -301,8 +311,12 @@ static int find_named(struct krestore *r, struct kmsg_uuid *ids)
         struct match m = find_match(r, k->args.arg[i]);
         const char *name = kshell_text(k, slice_str(k->args.arg[i]));
         if (m.rank == UNKNOWN) {
-            return kshell_refuse(k, "the backup of generation %s has no topic %s",
-                                 krestore_id_text(r, &r->generation), name);
+            return kshell_refuse(k, "the backup of generation %s has no topic %s%s",
+                                 krestore_id_text(r, &r->generation), name,
+                                 r->choice.point.name.n && !r->until_ms
+                                     ? "; if its records were not in the backup, give a time "
+                                       "before its deletion with --at"
+                                     : "");
         }
         if (m.rank == DROPPED && r->until_ms) {
             return kshell_refuse(k, "%s has no topic %s; the last one that has it is point %lld",
@@ -316,9 +330,9 @@ static int find_named(struct krestore *r, struct kmsg_uuid *ids)
         }
         if (m.others) {
             out_note(&k->out,
-                     "several topics had the name %s, and this is the one with the id %s; --points "
-                     "shows the ids of deleted ones, and an id can stand for the name",
-                     name, krestore_id_text(r, &m.id));
+                     "several topics had the name %s, and this is the %sone with the id %s; "
+                     "--points shows the ids of deleted ones, and an id can stand for the name",
+                     name, m.rank == DROPPED ? "deleted " : "", krestore_id_text(r, &m.id));
         }
         ids[i] = m.id;
         round = m.last_round;
@@ -413,6 +427,27 @@ static bool concerns(const struct krestore *r, const char *gap)
     return !at;
 }
 
+// What an unfinished restore has brought back stays when another point is chosen.
+static void add_mixture(struct krestore *r)
+{
+    const struct restore_point *begun = &r->first->choice.point;
+    if (r->k->args.n || !begun->name.n || is_own(r, &begun->generation) ||
+        slice_eq(begun->name, r->choice.point.name)) {
+        return;
+    }
+    for (const struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
+        const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->name);
+        if (is && is_same(&is->id, &t->id)) {
+            krestore_add(r, &r->gaps,
+                         "the restored topics, such as %s, and the offsets in them stay those of "
+                         "%s, so groups may skip input; a new cluster gets all from one point",
+                         kshell_text(r->k, t->name), point_text(r, begun));
+            out_note(&r->k->out, "WARNING: %s", r->gaps.v[r->gaps.n - 1]);
+            return;
+        }
+    }
+}
+
 static void tell(struct krestore *r)
 {
     struct kshell *k = r->k;
@@ -483,6 +518,7 @@ int krestore_choose(struct krestore *r)
     code = code == CLI_OK ? choose_topics(r) : code;
     if (code == CLI_OK) {
         tell(r);
+        add_mixture(r);
     }
     return code;
 }

@@ -11,6 +11,7 @@
 #include <stdarg.h>
 
 #include "base/mem.h"
+#include "cli/kafka/config.h"
 
 // An owner whose last sign of life is older by this much is silent, however wrong its clock is.
 enum { SKEW_MS = 300000 };
@@ -488,7 +489,7 @@ static int report(struct krestore *r, int code)
                  "--point %lld",
                  (long long)r->choice.point.round);
     }
-    if (code != CLI_OK || !r->failures.n) {
+    if (code != CLI_OK || !r->failures.n || kshell_has(r->k, "dry-run")) {
         return code;
     }
     return kshell_refuse(r->k, "%s",
@@ -500,6 +501,7 @@ static int report(struct krestore *r, int code)
 
 static int run(struct krestore *r)
 {
+    must(r->first);
     struct kshell *k = r->k;
     const struct restore_cluster_response_owner *owner = &r->first->owner;
     bool has_choice = k->args.n || kshell_has(k, "from") || kshell_has(k, "at") ||
@@ -519,8 +521,12 @@ static int run(struct krestore *r)
         return CLI_OK;
     }
     int code = krestore_choose(r);
-    if (code != CLI_OK || kshell_has(k, "dry-run")) {
-        return code == CLI_OK ? report(r, CLI_OK) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (kshell_has(k, "dry-run")) {
+        krestore_plan_topics(r);
+        return report(r, CLI_OK);
     }
     code = kshell_confirm(k, "%s %d topic%s?",
                           owner->is_self || r->is_read_only ? "Restore"
@@ -533,11 +539,34 @@ static int run(struct krestore *r)
     return code == CLI_OK ? report(r, execute(r)) : code;
 }
 
+static bool read_overrides(struct krestore *r)
+{
+    struct kshell *k = r->k;
+    struct kmanage_edit *edits = arena_zalloc(&k->mem, FLAGS_MAX * sizeof(*edits));
+    r->overrides = arena_alloc(&k->mem, FLAGS_MAX * sizeof(*r->overrides));
+    for (const char *text; (text = kshell_option_at(k, "config", (size_t)r->overrides_n));) {
+        struct kmanage_edit *e = &edits[r->overrides_n];
+        if (!kshell_read_edit(k, text, e)) {
+            return false;
+        }
+        if (e->kind != KMANAGE_SET) {
+            kshell_usage(k, "--config needs the whole value, as KEY=VALUE");
+            return false;
+        }
+        if (slice_eq_str(e->name, "remote.storage.enable")) { // it says where the records are
+            kshell_usage(k, "change remote.storage.enable after the restore");
+            return false;
+        }
+        r->overrides[r->overrides_n++] = (struct saved_setting){e->name, e->value};
+    }
+    return kshell_edits_agree(k, edits, r->overrides_n);
+}
+
 static int prepare(struct krestore *r)
 {
     static const char *const new_options[] = {"at", "as", "point", "points", "read-only"};
     struct kshell *k = r->k;
-    if (!kshell_at_most_one(k, "at point points list")) {
+    if (!kshell_at_most_one(k, "at point points list") || !read_overrides(r)) {
         return CLI_USAGE;
     }
     if (kshell_has(k, "as") && k->args.n != 1) {

@@ -41,6 +41,8 @@ struct krestore {
     bool knows_points;                   // that broker
     int32_t *old_brokers, old_brokers_n; // of releases that do not, if some do
     bool is_read_only;
+    struct saved_setting *overrides; // of --config
+    int32_t overrides_n;
     const struct restore_cluster_response *first; // of KSAVED_LOOK
     struct kmsg_uuid generation;
     struct restore_choice choice; // its point has no name if an earlier release wrote the backup
@@ -78,6 +80,7 @@ int krestore_take_prefix(struct krestore *r, bool writes_claim, bool is_restorin
 int krestore_choose(struct krestore *r);       // the backup and the topics
 int krestore_check_choice(struct krestore *r); // after the takeover
 int krestore_list_points(struct krestore *r);
+void krestore_plan_topics(struct krestore *r); // for a dry run, which asks no broker to restore
 
 // These return an exit code, which is CLI_OK also if they have added failures.
 int krestore_topics(struct krestore *r);

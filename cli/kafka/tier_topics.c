@@ -76,6 +76,32 @@ static void take_present(struct krestore *r, struct krestore_topic *t,
     }
 }
 
+void krestore_plan_topics(struct krestore *r)
+{
+    for (struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
+        const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->name);
+        if (is) {
+            take_present(r, t, is);
+        } else if (!t->saved->has_records) {
+            add_unsaved(r, t);
+        }
+    }
+}
+
+// The first value of a key counts.
+static void add_settings(struct restore_topic_request *q, const struct saved_setting *v, int32_t n)
+{
+    for (const struct saved_setting *x = v; n--; x++) {
+        bool is_new = true;
+        for (int32_t i = 0; i < q->configs_n && is_new; i++) {
+            is_new = !slice_eq(q->configs[i].name, x->name);
+        }
+        if (is_new) {
+            q->configs[q->configs_n++] = (struct restore_topic_request_config){x->name, x->value};
+        }
+    }
+}
+
 static void make_request(struct krestore *r, struct job *j)
 {
     const struct saved_topic *t = j->topic->saved;
@@ -84,7 +110,8 @@ static void make_request(struct krestore *r, struct job *j)
     *q = (struct restore_topic_request){
         .topic = j->topic->name,
         .topic_id = j->topic->id,
-        .configs = KSHELL_ARRAY(r->k, restore_topic_request_config, t->settings_n + c->defaults_n),
+        .configs = KSHELL_ARRAY(r->k, restore_topic_request_config,
+                                r->overrides_n + t->settings_n + c->defaults_n),
         .partitions = t->partitions,
         .replication_factor =
             (int16_t)(t->replication_factor < r->replicas_max ? t->replication_factor
@@ -97,13 +124,9 @@ static void make_request(struct krestore *r, struct job *j)
         q->source_topic = t->name;
         q->source_id = t->id;
     }
-    for (int32_t i = 0; i < t->settings_n + c->defaults_n; i++) {
-        bool is_own = i < t->settings_n;
-        const struct saved_setting *x = is_own ? &t->settings[i] : &c->defaults[i - t->settings_n];
-        if (is_own || !ksaved_setting_find(t->settings, t->settings_n, x->name)) {
-            q->configs[q->configs_n++] = (struct restore_topic_request_config){x->name, x->value};
-        }
-    }
+    add_settings(q, r->overrides, r->overrides_n);
+    add_settings(q, t->settings, t->settings_n);
+    add_settings(q, c->defaults, c->defaults_n);
 }
 
 static void take_result(struct krestore *r, const struct job *j,

@@ -83,12 +83,18 @@ def test_a_cluster_returns_to_an_earlier_time_and_stays_there(original, tmp_path
         listed = shell(c).json("tier", "restore", "--points")["points"]
         assert len(listed) == len(points.names_in(bucket, points.POINTS))
         assert "the oldest is point" in refusal(c, "--at", listed[0]["saved_at"] - 1)
+        assert "in the future" in refusal(c, "--at", listed[-1]["saved_at"] + 3600_000)
         assert "there is no point 99999" in refusal(c, "--point", 99999)
 
         kclient.Client(c.brokers).create("orders")
+        plan = restore(c, "--dry-run")
+        assert states(plan) == {"late": "planned", "orders": "failed", "prices": "planned"}
         report = restore(c, "--at", early["time_ms"], code=NO)
         assert states(report) == {"late": "restored", "orders": "failed", "prices": "restored"}
         assert "has not ended" in refusal(c, "--at", "now")
+        plan = restore(c, "--dry-run", "--point", listed[-1]["point"])
+        assert states(plan)["late"] == "present"
+        assert f"stay those of point {early['round']} " in plan["gaps"][-1]
         shell(c).ok("topic", "delete", "orders", "--yes")
         c.wait(lambda: all(("orders", 0) not in n.partitions() for n in c.brokers), "it is gone")
         assert restore(c)["point"] == early["round"]
@@ -154,6 +160,24 @@ def test_a_topic_is_copied_under_another_name(original):
     restore(c, "orders", "--at", at, "--as", "copy")
     assert orders.client.topic_id("copy") not in (first_id, orders.client.topic_id("orders"))
     check_exactly(copy)
+
+
+def test_a_name_means_the_deleted_topic_and_its_settings_can_be_replaced(tmp_path):
+    with empty_cluster(tmp_path, stores.Folder(tmp_path / "bucket")) as c:
+        old = c.topic("orders", {"retention.ms": 3600_000, "retention.bytes": 1 << 30}).fill(3)
+        save(c)
+        shell(c).ok("topic", "delete", "orders", "--yes")
+        c.wait(lambda: shell(c).json("tier", "restore", "--points")["dropped_topics"], "it is gone")
+        c.topic("orders").fill(1)
+        save(c)
+        assert "whole value" in refusal(c, "orders", "-c", "cleanup.policy+=compact", code=USAGE)
+        assert "after the restore" in refusal(c, "-c", "remote.storage.enable=false", code=USAGE)
+        done = shell(c).run("tier", "restore", "--yes", "orders", "--as", "old", "-c",
+                            "retention.ms=7d")
+        assert "this is the deleted one" in done.stderr.decode()
+        check_exactly(as_it_is(old, name="old"))
+        shown = shell(c).run("topic", "describe", "old").stdout.decode()
+        assert [str(n) in shown for n in (604800_000, 3600_000, 1 << 30)] == [True, False, True]
 
 
 def test_a_deleted_topic_returns_with_its_segments_and_offsets(tmp_path):
