@@ -233,9 +233,9 @@ static void flag_packs(struct kdraft *d)
     for (size_t i = 0; i < n; i++) {
         const struct backup_pack *x = &last->packs[i];
         bool is_lost = kpoint_pack(d->survey->lost, (size_t)d->survey->lost_n, x->round, x->nonce);
-        flags[i] =
-            (uint8_t)((d->name.time_ms - x->written_ms >= d->retention_ms ? KCHAINS_OLD : 0) |
-                      (used[i] < x->size ? KCHAINS_DIRTY : 0) | (is_lost ? KCHAINS_LOST : 0));
+        bool is_old = llabs(d->name.time_ms - x->written_ms) >= d->retention_ms; // or misdated
+        flags[i] = (uint8_t)((is_old ? KCHAINS_OLD : 0) | (used[i] < x->size ? KCHAINS_DIRTY : 0) |
+                             (is_lost ? KCHAINS_LOST : 0));
     }
     d->plan.pack_flags = flags;
 }
@@ -345,7 +345,7 @@ static void put_wants(struct kdraft *d, struct kdraft_broker *b)
         qsort(v, n, sizeof(*v), compare_wants);
     }
     b->wants = make_array(d, (int64_t)n, sizeof(*v));
-    for (size_t i = 0; i < n && i < WANTS_MAX; i++) {
+    for (size_t i = 0; v && i < n && i < WANTS_MAX; i++) {
         if (!d->is_hurried || v[i].purpose < KCHAINS_MERGE) {
             b->wants[b->wants_n++] = v[i];
         }

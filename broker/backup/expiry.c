@@ -4,6 +4,10 @@
 // needed if it is younger than the oldest kept point, or if that point uses it. Two leaders that do
 // not know of each other can write points of the same round, so all points of a round share their
 // fate.
+//
+// A clock that jumps ahead makes retention delete records, and that is when the history is needed.
+// After a start, such a jump looks like a pause between two points. So a pause counts only in part,
+// until this process has itself seen the time pass.
 #include "broker/backup/expiry.h"
 
 #include <inttypes.h>
@@ -23,7 +27,9 @@ enum {
     STEP_OBJECTS = 16, // are deleted after one look at the lease
     POLL_MS = 100,
     OWNER_WAIT_MS = 30000,
-    FUTURE_MS = 3600000,   // a later point has a wrong time, and must not keep all after it
+    FUTURE_MS = 3600000, // a later point has a wrong time, and must not keep all after it
+    PAUSE_MS_MAX = INT32_MAX,
+    PAUSE_SHARE = 8,       // a pause counts for one part in so many of the retention, at most
     OLD_NAMES_MAX = 100000 // the next run deletes the others
 };
 
@@ -50,6 +56,23 @@ static void condemn(const struct look *l, const char *name, int64_t round, bool 
 
 // ---- points and packs
 
+// The time that has surely passed between a point and the next one, or the present.
+static int64_t pause_after(const struct look *l, size_t i)
+{
+    const struct kpoint_name *v = l->all.points;
+    int64_t ms = (i + 1 < l->all.points_n ? v[i + 1].time_ms : l->x->now_ms) - v[i].time_ms;
+    int64_t most_ms = l->x->retention_ms / PAUSE_SHARE;
+    most_ms = most_ms < PAUSE_MS_MAX ? most_ms : PAUSE_MS_MAX;
+    return ms < 0 ? 0 : ms < most_ms ? ms : most_ms;
+}
+
+// `paused_ms` is the sum of the pauses since that time.
+static bool is_due(const struct kexpiry *x, int64_t time_ms, int64_t paused_ms)
+{
+    return x->now_ms - time_ms >= x->retention_ms &&
+           (paused_ms >= x->retention_ms || x->steady_ms >= x->retention_ms);
+}
+
 // Reads the points of the round of points[last], which is the last one of it.
 static enum err read_round(struct look *l, size_t last, struct arena *mem)
 {
@@ -75,11 +98,14 @@ static enum err find_oldest(struct look *l, struct arena *mem)
 {
     const struct kpoint_name *v = l->all.points;
     size_t n = l->all.points_n, due = 0;
+    int64_t paused_ms = 0;
     for (size_t i = 0; i < n; i++) {
-        int64_t age_ms = l->x->now_ms - v[i].time_ms;
-        if (age_ms >= l->x->retention_ms) {
+        paused_ms += pause_after(l, i);
+    }
+    for (size_t i = 0; i < n; paused_ms -= pause_after(l, i++)) {
+        if (is_due(l->x, v[i].time_ms, paused_ms)) {
             due = i;
-        } else if (age_ms > -FUTURE_MS) {
+        } else if (v[i].time_ms - l->x->now_ms < FUTURE_MS) {
             break;
         }
     }
@@ -112,7 +138,7 @@ static void condemn_all(struct look *l, const struct backup_point *oldest)
     struct kexpiry *x = l->x;
     struct arena mem = {0};
     bool is_over = !l->newest && oldest->round == all->points[all->points_n - 1].round &&
-                   x->now_ms - oldest->time_ms >= x->retention_ms && !has_gone_topic(oldest);
+                   is_due(x, oldest->time_ms, 0) && !has_gone_topic(oldest);
     l->oldest_round = is_over ? INT64_MAX : l->oldest_round;
     for (size_t i = 0; i < all->points_n; i++, arena_reset(&mem)) {
         const struct kpoint_name *p = &all->points[i];
@@ -218,7 +244,7 @@ static enum err find_old_format(const struct look *l, struct arena *mem)
     struct kexpiry *x = l->x;
     int64_t time_ms;
     bool is_replaced = l->oldest && l->newest && !l->oldest->gap_count && !l->newest->gap_count &&
-                       x->now_ms - l->oldest->time_ms >= x->retention_ms;
+                       is_due(x, l->oldest->time_ms, 0);
     if (!is_replaced) {
         x->has_old_format = true;
         return ERR_OK;

@@ -12,6 +12,7 @@ struct kexpiry {
     struct kremote *remote;
     struct slice newest; // the encoded point that the caller has; empty: the backup is off
     int64_t now_ms;
+    int64_t steady_ms; // for so long that clock has run without a jump
     bool seeks_old_format;
     struct arena mem; // has `newest` and the results; the caller frees it
     void (*done)(struct kexpiry *x);

@@ -17,7 +17,9 @@ enum {
     STUCK_MS = 5000,     // a hold does not wait for a commit that was decided before that
     NAMED_MAX = 16,      // open commits in a response
     PACK_BYTES_MIN = 256 << 10,
-    TROUBLE_MS = 3000 // a shorter lag is no finding
+    STALLS_PER_TRY = 16, // then the first pack gets its full time again
+    TROUBLE_MS = 3000,   // a shorter lag is no finding
+    LATE_MS = 20000      // the same, if nothing has failed
 };
 
 // The offsets in one partition of __consumer_offsets.
@@ -363,6 +365,7 @@ static void on_packed(struct kpacker *k)
     } else if (ms < limit_ms + limit_ms / 8 && m->pack_bytes < KPACKER_BYTES_MAX) {
         m->pack_bytes *= 2;
     }
+    m->stalls = k->has_stalled ? (m->stalls + 1) % STALLS_PER_TRY : 0;
     m->call->response.error_message = arena_copy(m->call->mem, slice_str(k->why));
     respond(m);
 }
@@ -391,6 +394,7 @@ static bool copy(struct kparticipant *m, struct kparticipant_call *c)
                                  .mem = c->mem,
                                  .rng = &m->rng,
                                  .pack_bytes = m->pack_bytes,
+                                 .is_doubted = m->stalls > 0,
                                  .done = on_packed,
                                  .owner = m};
     kpacker_begin(&m->packer);
@@ -563,6 +567,9 @@ void kparticipant_find(const struct kparticipant *m, struct kfindings *to)
 {
     int64_t lag_ms = kparticipant_lag_ms(m);
     const char *why = lag_ms < 0 ? "" : remote_of(m)->backup_trouble;
+    if (!*why && lag_ms / 2 > m->replicas->set->remote_backup_ms && lag_ms > LATE_MS) {
+        why = "The store or a broker is too slow";
+    }
     if (*why && lag_ms > m->replicas->set->remote_backup_ms && lag_ms > TROUBLE_MS) {
         kfindings_add(to, "cluster_backup_fails", KFINDING_DEGRADED,
                       "the backup of the cluster's metadata and groups falls behind, because no "

@@ -66,6 +66,7 @@ struct kparticipant {
     struct kparticipant_groups *groups; // that wait for share coordinators
     struct kpacker packer;
     size_t pack_bytes;
+    int stalls; // of the packer, in a row
     struct rng rng;
 };
 

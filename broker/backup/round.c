@@ -28,6 +28,7 @@ enum {
     COPY_MS_MIN = 4000, // also the limit while a broker stops
     RESPONSE_MS = 5000, // after a broker's own timeout
     OWNER_WAIT_MS = 10000,
+    WATCH_MS = 250,
     POLL_MS = 10
 };
 
@@ -90,6 +91,19 @@ static void fill_request(const struct kround *r, const struct kdraft_broker *b,
     }
 }
 
+// A copy may take minutes, and the point does not wait for a broker that has frozen meanwhile.
+static void watch_copies(void *round)
+{
+    struct kround *r = round;
+    for (int32_t i = 1; i < r->draft.brokers_n; i++) {
+        if (r->calls[i] && !r->copies[i].is_done &&
+            !kbrokers_is_up(remote_of(r)->meta, r->draft.brokers[i].id)) {
+            ktask_fail(&r->copies[i], KERR_BROKER_NOT_AVAILABLE, "it is down");
+        }
+    }
+    kloop_after(remote_of(r)->loop, &r->watch, WATCH_MS);
+}
+
 static void send_step(struct kround *r, enum kround_step step, void (*next)(struct ktask *t))
 {
     r->step = step;
@@ -102,7 +116,12 @@ static void send_step(struct kround *r, enum kround_step step, void (*next)(stru
             q->leader = remote_of(r)->meta->self.id;
             q->attempt = r->attempt;
             fill_request(r, b, q);
-            struct kcall *c = ktask_send(&r->task, kto_node(b->id), KAPI_backup_round, q);
+            struct ktask *t = &r->task;
+            if (step == KROUND_COPY) {
+                t = &r->copies[i];
+                ktask_init_child(t, &r->task);
+            }
+            struct kcall *c = ktask_send(t, kto_node(b->id), KAPI_backup_round, q);
             c->is_repeatable = step == KROUND_JOIN;
             c->retry_ms = RETRY_MS;
             c->timeout_ms = step == KROUND_COPY     ? kpacker_timeout_ms(q->limit_ms) + RESPONSE_MS
@@ -158,6 +177,11 @@ static void fail(struct kround *r, const char *why)
     r->trouble = arena_fmt(&r->task.mem, "%s", why);
     kparticipant_set_trouble(r->rounds->participant, slice_str(why));
     r->rounds->participant->wants_round = false;
+    if (r->bytes.n) {
+        r->rounds->unwritten = r->bytes;
+        r->rounds->unwritten_name = r->name;
+        r->bytes = (struct buf){0};
+    }
     end(r, KROUND_FAILED);
 }
 
@@ -202,15 +226,25 @@ static void keep_point(struct kround *r)
 static enum err write_point(struct ktransfer *t)
 {
     struct kround *r = t->owner;
-    return kbucket_put(&t->call, kpoint_name_fmt(&r->mem, r->prefix, &r->draft.name),
+    return kbucket_put(&t->call, kpoint_name_fmt(&r->mem, r->prefix, &r->name),
                        buf_slice(&r->bytes));
 }
+
+static enum err load_newest(struct ktransfer *t);
+static void on_loaded(struct ktask *t);
 
 static void on_written(struct ktask *t)
 {
     struct kround *r = (struct kround *)t;
-    r->rounds->newest.is_loaded = !r->transfer.err; // a write that has failed may have taken effect
-    if (!has_failed(r)) {
+    if (has_failed(r)) {
+        return;
+    }
+    if (r->is_earlier) {
+        buf_fini(&r->bytes);
+        r->known_round = r->name.round;
+        r->rounds->newest.is_loaded = false;
+        begin_transfer(r, load_newest, on_loaded);
+    } else {
         keep_point(r);
     }
 }
@@ -241,6 +275,7 @@ static void on_finished(struct ktask *t)
     if (d->point.gap_count > d->plan.last->gap_count && !was_long && awaits_fewer_gaps(r)) {
         end(r, KROUND_HAS_GAPS);
     } else if (r->is_new) {
+        r->name = d->name;
         write_when_permitted(t);
     } else {
         keep_point(r);
@@ -271,9 +306,11 @@ static enum err finish_draft(struct ktransfer *t)
 static void on_copied(struct ktask *t)
 {
     struct kround *r = (struct kround *)t;
+    kloop_cancel(remote_of(r)->loop, &r->watch);
     (void)take_responses(r);
     for (int32_t i = 0; i < r->draft.brokers_n; i++) {
-        const struct kdraft_broker *b = &r->draft.brokers[i];
+        struct kdraft_broker *b = &r->draft.brokers[i];
+        b->failure = r->copies[i].failure.code ? r->copies[i].failure.text : b->failure;
         const struct backup_round_response *a = b->responses[KROUND_COPY];
         r->has_more |= a && a->has_more;
         r->has_trouble |= a ? a->error_message.n > 0 : b->wants_n > 0;
@@ -294,6 +331,7 @@ static void on_planned(struct ktask *t)
     } else {
         r->copies_since = remote_of(r)->env->now;
         send_step(r, KROUND_COPY, on_copied);
+        watch_copies(r);
     }
 }
 
@@ -432,6 +470,16 @@ static void on_loaded(struct ktask *t)
         return;
     }
     all->newest.is_loaded = true;
+    r->is_earlier = all->unwritten.n && all->unwritten_name.round == all->newest.round + 1;
+    if (r->is_earlier) {
+        r->bytes = all->unwritten;
+        r->name = all->unwritten_name;
+        all->unwritten = (struct buf){0};
+        r->waits_since = remote_of(r)->env->now;
+        write_when_permitted(t);
+        return;
+    }
+    buf_fini(&all->unwritten);
     r->draft.last = buf_slice(&all->newest.bytes);
     r->draft.name.round = all->newest.round + 1;
     send_step(r, KROUND_HOLD, on_held);
@@ -441,6 +489,7 @@ static void on_loaded(struct ktask *t)
 static void compare_clocks(struct kround *r)
 {
     const struct kdraft *d = &r->draft;
+    must(d->brokers[0].responses[KROUND_JOIN]);
     int64_t own_ms = d->brokers[0].responses[KROUND_JOIN]->now_ms, offset_ms = 0;
     for (int32_t i = 0; i < d->brokers_n; i++) {
         const struct backup_round_response *a = d->brokers[i].responses[KROUND_JOIN];
@@ -514,6 +563,8 @@ struct kround *kround_begin(struct krounds *all, void (*done)(struct kround *r))
     size_t room = (size_t)meta->brokers->brokers_n + 1;
     d->brokers = arena_zalloc(&r->mem, room * sizeof(*d->brokers));
     r->calls = arena_zalloc(&r->mem, room * sizeof(struct kcall *));
+    r->copies = arena_zalloc(&r->mem, room * sizeof(*r->copies));
+    ktimer_init(&r->watch, watch_copies, r);
     d->brokers[d->brokers_n++].id = meta->self.id;
     for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {
         const struct kcluster_broker *b = &meta->brokers->brokers[i];
@@ -533,6 +584,7 @@ struct kround *kround_begin(struct krounds *all, void (*done)(struct kround *r))
 
 void kround_free(struct kround **r)
 {
+    kloop_cancel(remote_of(*r)->loop, &(*r)->watch);
     ktask_fini(&(*r)->task);
     arena_fini(&(*r)->mem);
     buf_fini(&(*r)->bytes);

@@ -27,13 +27,17 @@ struct kround {
     struct arena mem; // of the draft; a transfer uses it
     struct ktransfer transfer;
     struct kcall **calls; // for each broker, of the present step
+    struct ktask *copies; // for each broker; they have the calls of COPY
+    struct ktimer watch;  // over these
     enum kround_step step;
     int64_t attempt, known_round, now_ms;
     struct mono copies_since, waits_since;
     const char *prefix, *trouble;
-    struct buf bytes; // of the point
+    struct buf bytes;        // of the point
+    struct kpoint_name name; // the same
     uint32_t digest;
-    bool is_new; // the point differs from the newest one
+    bool is_earlier; // the point is that of an attempt whose write has failed
+    bool is_new;     // the point differs from the newest one
 };
 
 struct kround *kround_begin(struct krounds *all, void (*done)(struct kround *r));

@@ -19,6 +19,7 @@ enum {
     EXPIRIES_MIN = 4,     // in one retention period
     OFF_WAIT_MS = 600000, // after a start without backups, for other brokers that have them
     OWNER_WAIT_MS = 2000, // of a broker that stops before it knows the owner of the prefix
+    JUMP_MS = 10000,      // a smaller change of the clock costs only so much of the history
     HOUR_MS = 3600000
 };
 
@@ -50,6 +51,19 @@ static void look_soon(struct krounds *all)
 }
 
 // ---- expiry
+
+// Returns for how long the clock of the points has kept pace with the monotonic one.
+static int64_t watch_clock(struct krounds *all)
+{
+    struct mono now = all->remote->env->now;
+    int64_t since_ms = krounds_now_ms(all) - mono_diff_ms(now, all->steady_since);
+    if (most(since_ms - all->steady_since_ms, all->steady_since_ms - since_ms) > JUMP_MS) {
+        all->steady_since = now;
+        since_ms = krounds_now_ms(all);
+    }
+    all->steady_since_ms = since_ms;
+    return mono_diff_ms(now, all->steady_since);
+}
 
 static void on_expired(struct kexpiry *x)
 {
@@ -104,6 +118,7 @@ static void begin_expiry(struct krounds *all)
     struct kexpiry *x = all->expiry = mem_alloc(sizeof(*x));
     *x = (struct kexpiry){.remote = all->remote,
                           .now_ms = krounds_now_ms(all),
+                          .steady_ms = watch_clock(all),
                           .seeks_old_format = all->seeks_old_format,
                           .done = on_expired,
                           .owner = all};
@@ -217,6 +232,7 @@ static void on_timer(void *rounds)
     if (all->has_expired) {
         take_expiry(all);
     }
+    (void)watch_clock(all);
     bool backs_up = kparticipant_backs_up(all->participant) && r->meta->ready && r->client;
     if (!backs_up ||
         all->participant->leader != r->meta->self.id) { // another broker may write points
@@ -224,6 +240,9 @@ static void on_timer(void *rounds)
         all->survey = (struct kdraft_survey){0};
         all->next_expiry = backs_up ? r->env->now : all->next_expiry;
         *all->gaps = *all->gone = 0;
+    }
+    if (!backs_up) {
+        buf_fini(&all->unwritten);
     }
     int64_t ms = least(krounds_interval_ms(all), LOOK_MS);
     if (!backs_up && all->participant->wants_round) {
@@ -250,6 +269,8 @@ void krounds_init(struct krounds *all)
     all->remote = all->participant->replicas->remote;
     all->newest.round = -1;
     all->seeks_old_format = true;
+    all->steady_since = all->remote->env->now;
+    all->steady_since_ms = krounds_now_ms(all);
     ktimer_init(&all->timer, on_timer, all);
     if (all->remote->bucket) {
         look_soon(all);
@@ -266,6 +287,7 @@ void krounds_fini(struct krounds *all)
     }
     arena_fini(&all->survey_mem);
     buf_fini(&all->newest.bytes);
+    buf_fini(&all->unwritten);
     buf_fini(&all->cluster);
 }
 

@@ -34,7 +34,10 @@ struct krounds {
     struct buf cluster; // an encoded saved_cluster
     uint64_t cluster_version;
     int64_t clock_offset_ms; // from this broker's clock to the median of all
-    int retries;             // since the last point, because of gaps
+    // A point whose write has failed. The next round begins with it, so its packs are not in vain.
+    struct buf unwritten;
+    struct kpoint_name unwritten_name;
+    int retries; // since the last point, because of gaps
 
     // Private.
     struct kround *round;
@@ -44,6 +47,8 @@ struct krounds {
     bool seeks_old_format, is_urgent;
     int failures; // in a row
     struct mono not_before, next_expiry, flush_began, flush_ends;
+    struct mono steady_since; // the clock of krounds_now_ms() has last jumped
+    int64_t steady_since_ms;  // that time, by its last reading
     struct ktimer timer;
     char gaps[KFINDING_TEXT_MAX], gone[KFINDING_TEXT_MAX], expiry_failure[KBUCKET_WHY_MAX];
 };

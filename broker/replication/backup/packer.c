@@ -24,6 +24,7 @@ enum {
     RENEWED_PACK_SHARE = 4, // these packs are smaller, so that fewer extents share their fate
     COMMIT_WAIT_MS = 2000,  // for the records before the cut
     POLL_MS = 10,
+    DOUBT_MS_MAX = 20000,
     GRACE_MS = 30000 // for the last uploads
 };
 
@@ -65,6 +66,12 @@ static struct kreplica *replica_of(const struct kpacker *k, const struct backup_
 static int64_t elapsed_ms(const struct kpacker *k)
 {
     return mono_diff_ms(k->replicas->env->now, k->began);
+}
+
+static int64_t doubt_ms(const struct kpacker *k)
+{
+    int64_t ms = k->request->limit_ms * 2 / 3;
+    return ms < DOUBT_MS_MAX ? ms : DOUBT_MS_MAX;
 }
 
 static void note_failure(struct kpacker *k, const char *why)
@@ -447,7 +454,9 @@ static void finish(struct kpacker *k)
 {
     struct backup_round_response *out = k->response;
     kloop_cancel(k->replicas->loop, &k->pause);
+    kloop_cancel(k->replicas->loop, &k->doubt);
     kloop_cancel(k->replicas->loop, &k->timeout);
+    k->has_stalled = *k->why && !k->packs_n && elapsed_ms(k) >= doubt_ms(k);
     if (k->open) {
         free_pack(k->open);
     }
@@ -507,6 +516,15 @@ static void on_timeout(void *packer)
     kpacker_cancel(k);
 }
 
+// All other brokers wait for this one, so it does not use up its time without a prospect.
+static void on_doubt(void *packer)
+{
+    struct kpacker *k = packer;
+    if (!k->packs_n && (k->uploads_n ? k->is_doubted : !kowner_permits(k->replicas->remote))) {
+        on_timeout(k);
+    }
+}
+
 int32_t kpacker_timeout_ms(int32_t limit_ms)
 {
     return 2 * limit_ms + GRACE_MS;
@@ -521,8 +539,10 @@ void kpacker_begin(struct kpacker *k)
     k->to = want_of(k)->to;
     LIST_INIT(&k->uploads);
     ktimer_init(&k->pause, on_pause, k);
+    ktimer_init(&k->doubt, on_doubt, k);
     ktimer_init(&k->timeout, on_timeout, k);
     kloop_after(loop, &k->pause, 0);
+    kloop_after(loop, &k->doubt, doubt_ms(k));
     kloop_after(loop, &k->timeout, kpacker_timeout_ms(k->request->limit_ms));
     (void)kowner_permits(k->replicas->remote); // so that the lease is there for the first upload
 }

@@ -18,14 +18,16 @@ struct kpacker {
     struct arena *mem;
     struct rng *rng;
     size_t pack_bytes; // a pack that has reached them ends after the present want
+    bool is_doubted;   // the store has lately taken no pack, so the first one gets little time
     void (*done)(struct kpacker *k);
     void *owner;
 
     char why[KBUCKET_WHY_MAX]; // of the first failure; "": there was none
+    bool has_stalled;          // it has waited long for the store, and has not uploaded any pack
 
     // Private.
     struct mono began;
-    struct ktimer pause, timeout;
+    struct ktimer pause, doubt, timeout;
     bool has_started, has_ended, is_hurried, is_reading;
     int32_t want;                     // the present one
     int64_t at, to;                   // what is left of it

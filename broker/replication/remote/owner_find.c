@@ -116,7 +116,8 @@ void kowner_find(const struct kremote *r, struct kfindings *to)
                       to->self, o->log.at ? o->log.at->index : 0);
     } else if (o->state == KOWNER_OURS && o->claim.is_restoring && o->speaks) {
         kfindings_add(to, "restore_unfinished", KFINDING_NOTICE,
-                      "a restore from the bucket has not ended; if its command does not run any "
+                      "a restore from the bucket has not ended, so no restore point is written; if "
+                      "its command does not run any "
                       "more, repeat `reeve kafka tier restore`");
     }
 }

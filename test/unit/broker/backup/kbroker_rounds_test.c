@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -155,6 +156,21 @@ static void test_points_cover_the_retention_and_then_go_with_their_packs(void **
     assert_int_equal(all.points[all.points_n - 1].round, round);
 }
 
+static void test_a_clock_that_jumps_ahead_or_back_costs_little_of_the_history(void **state)
+{
+    (void)state;
+    produce_for_s(2 * RETENTION_S);
+    for (int64_t years = 1; years >= -1; years -= 2) {
+        int64_t round = all.points[all.points_n - 1].round;
+        r->f->env.wall.ms += years * 365 * 86400000;
+        produce_for_s(RETENTION_S / 3);
+        assert_true(all.points[0].round <= round - RETENTION_S / 2 / 5);
+        produce_for_s(4 * RETENTION_S);
+        assert_true(all.points[0].round > round);
+        assert_true(llabs(r->f->env.wall.ms - point_at(0)->time_ms) < 1500 * RETENTION_S);
+    }
+}
+
 // Each record has a segment, and is too large to be copied into the memory of a pack.
 static void test_extents_of_many_segments_are_merged_into_one(void **state)
 {
@@ -289,6 +305,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_points_cover_the_retention_and_then_go_with_their_packs),
+        TEST(test_a_clock_that_jumps_ahead_or_back_costs_little_of_the_history),
         TEST(test_extents_of_many_segments_are_merged_into_one),
         TEST(test_objects_that_something_else_has_deleted_are_written_again),
         TEST(test_damaged_points_cost_no_pack),

@@ -48,8 +48,8 @@ static void begin(uint64_t seed, int64_t tombstone_ms)
 static void append(int n)
 {
     for (; n > 0 && w.fact.end < OFFSETS; n--) {
-        w.log[w.fact.end++] = (struct record){(int)rng_below(&w.rng, KEYS),
-                                              rng_chance(&w.rng, 1, 4), false, 0};
+        w.log[w.fact.end++] =
+            (struct record){(int)rng_below(&w.rng, KEYS), rng_chance(&w.rng, 1, 4), false, 0};
     }
 }
 
