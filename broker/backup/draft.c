@@ -345,7 +345,7 @@ static void put_wants(struct kdraft *d, struct kdraft_broker *b)
         qsort(v, n, sizeof(*v), compare_wants);
     }
     b->wants = make_array(d, (int64_t)n, sizeof(*v));
-    for (size_t i = 0; v && i < n && i < WANTS_MAX; i++) {
+    for (size_t i = 0; i < n && i < WANTS_MAX; i++) {
         if (!d->is_hurried || v[i].purpose < KCHAINS_MERGE) {
             b->wants[b->wants_n++] = v[i];
         }
@@ -369,7 +369,7 @@ void kdraft_plan(struct kdraft *d)
     if (d->last.n) {
         must(kpoint_decode(d->last, d->mem, &last) == ERR_OK);
     }
-    int32_t last_gaps = last->gap_count, first;
+    int32_t last_gaps = last->gap_count, first = 0;
     for (int32_t i = 0; i < last->topics_n; i++) {
         last_gaps -= count_behind(&last->topics[i], &first);
     }

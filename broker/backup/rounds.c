@@ -6,6 +6,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "broker/backup/round.h"
+#include "broker/config/remote.h"
 #include "broker/metadata/brokers.h"
 
 enum {
@@ -139,6 +140,48 @@ static void expire_without_rounds(struct krounds *all)
     }
 }
 
+static bool note_point(void *has_points, const char *name, uint64_t size)
+{
+    (void)name;
+    (void)size;
+    *(bool *)has_points = true;
+    return false;
+}
+
+static enum err search_points(struct ktransfer *t)
+{
+    struct krounds *all = t->owner;
+    struct arena mem = {0};
+    const char *folder = arena_fmt(&mem, "%s" KPOINT_POINTS, all->remote->conf->prefix);
+    enum err e = kbucket_list(&t->call, folder, note_point, &all->has_points);
+    arena_fini(&mem);
+    return e;
+}
+
+static void on_searched(struct ktransfer *t)
+{
+    struct krounds *all = t->owner;
+    all->is_searching = false;
+    all->remote->holds.are_over |= !t->err && !all->has_points;
+}
+
+// An operator may turn the backup off to save its history after a mistake.
+static void hold_without_rounds(struct krounds *all)
+{
+    struct kremote *r = all->remote;
+    if (r->set->remote_backup_ms >= 0 || r->holds.are_over) {
+        return;
+    }
+    if (mono_diff_ms(r->env->now, all->started) >= r->set->remote_backup_retention_ms) {
+        r->holds.are_over = true;
+    } else if (!all->is_searching && !all->has_points && r->owner.state == KOWNER_OURS) {
+        all->is_searching = true;
+        all->search = (struct ktransfer){
+            .kind = KTRANSFER_OTHER, .run = search_points, .done = on_searched, .owner = all};
+        ktransfer_begin(&r->transfers, &all->search);
+    }
+}
+
 // ---- rounds
 
 static void take_draft(struct krounds *all, const struct kdraft *d)
@@ -250,6 +293,7 @@ static void on_timer(void *rounds)
         all->participant->wants_round = may_own_soon(r) && r->env->now.ns < all->flush_ends.ns;
     } else if (!backs_up) {
         ms = r->set->remote_backup_ms < 0 ? LOOK_MS : ms;
+        hold_without_rounds(all);
         expire_without_rounds(all);
     } else if (kparticipant_is_busy(all->participant)) {
         ms = all->participant->wants_round ? RETRY_MS / 4 : ms;
@@ -269,7 +313,7 @@ void krounds_init(struct krounds *all)
     all->remote = all->participant->replicas->remote;
     all->newest.round = -1;
     all->seeks_old_format = true;
-    all->steady_since = all->remote->env->now;
+    all->started = all->steady_since = all->remote->env->now;
     all->steady_since_ms = krounds_now_ms(all);
     ktimer_init(&all->timer, on_timer, all);
     if (all->remote->bucket) {

@@ -49,6 +49,9 @@ struct krounds {
     struct mono not_before, next_expiry, flush_began, flush_ends;
     struct mono steady_since; // the clock of krounds_now_ms() has last jumped
     int64_t steady_since_ms;  // that time, by its last reading
+    struct mono started;
+    struct ktransfer search; // for points, if the backup is off
+    bool is_searching, has_points;
     struct ktimer timer;
     char gaps[KFINDING_TEXT_MAX], gone[KFINDING_TEXT_MAX], expiry_failure[KBUCKET_WHY_MAX];
 };

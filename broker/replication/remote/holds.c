@@ -36,7 +36,7 @@ int64_t kholds_start(const struct kremote *r, const uint8_t topic_id[16], int32_
                      bool has_backup)
 {
     if (r->set->remote_backup_ms < 0) {
-        return INT64_MAX;
+        return r->holds.are_over ? INT64_MAX : 0;
     }
     if (!r->holds.is_known) {
         return 0;
@@ -52,6 +52,5 @@ int64_t kholds_start(const struct kremote *r, const uint8_t topic_id[16], int32_
 bool kholds_have_topic(const struct kremote *r, const uint8_t topic_id[16], struct mono deleted)
 {
     const struct kholds *h = &r->holds;
-    return r->set->remote_backup_ms >= 0 &&
-           (!h->is_known || h->as_of.ns <= deleted.ns || find(h, topic_id));
+    return !h->are_over && (!h->is_known || h->as_of.ns <= deleted.ns || find(h, topic_id));
 }

@@ -2,7 +2,8 @@
 //
 // struct kholds: the tiered segments that kept restore points may need, so that they are not
 // deleted. The leader of each backup round tells every broker (broker/backup/participant.h). Until
-// then a broker holds everything.
+// then a broker holds everything. So it does after the backup was turned off, until the points have
+// expired.
 #pragma once
 
 #include "broker/wire/kmsg.h"
@@ -12,6 +13,7 @@ struct kremote;
 
 struct kholds {
     bool is_known;
+    bool are_over;         // the backup is off, and has left no point whose time is not over
     struct mono as_of;     // the cut of the round that has told them
     struct backup_hold *v; // sorted by topic id
     int32_t n;

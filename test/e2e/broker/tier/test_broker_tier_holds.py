@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tiered segments stay in the bucket while a kept restore point needs them."""
+import time
+
 import kshell
 import stores
-from points import POINTS, QUICK_ROUNDS, wait_saved
+from points import POINTS, QUICK_ROUNDS, names_in, wait_saved
 from tiered import KEEPS_LOCAL, MANIFEST, SEGMENT_BYTES, TieredCluster
 
 RETENTION = "remote.log.backup.retention.ms"
@@ -39,3 +41,18 @@ def test_segments_outlive_each_kind_of_deletion_until_the_points_expire(tmp_path
         c.wait(lambda: [len(log.objects(MANIFEST)) for log in held] == [0, 1, 0, 0], c.objects)
         expired.check(10)
         untiered.check()
+
+
+def test_turning_the_backup_off_leaves_its_points_whole_until_they_expire(tmp_path):
+    with TieredCluster(tmp_path, ["broker,controller"], {**QUICK_ROUNDS, RETENTION: 3000}) as c:
+        trimmed = c.start().topic("trimmed").fill(25)
+        trimmed.wait_offloaded()
+        wait_saved(trimmed)
+        c.stop()
+        c.set({"remote.log.backup.max.lag.ms": -1})
+        began = time.monotonic()
+        c.start()
+        trimmed.delete_records(20)
+        c.wait(lambda: not trimmed.objects(MANIFEST), "the segments go")
+        assert time.monotonic() - began >= 3
+        c.wait(lambda: not names_in(c.store, POINTS), "the points go")
