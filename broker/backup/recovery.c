@@ -141,6 +141,8 @@ static enum err run(struct ktransfer *t)
         return khistory_list(&a, &op->response);
     case KSAVED_READ:
         return karchive_get(&a, q->object, &op->content, &op->content_ms);
+    case KSAVED_NOTE:
+        return ERR_OK;
     case KSAVED_TAKE:
         return take(op);
     default: {
@@ -180,7 +182,7 @@ static int32_t note_point(struct krecovery *op, struct kcontents_change *to)
     const struct restore_cluster_request *q = op->request;
     const struct kentity *e = kentities_get(&op->remote->meta->entities, SLICE_LIT(KSAVED_ENTITY));
     struct slice noted = kentity_value(e, POINT_KEY);
-    bool sets = q->step == KSAVED_SETTINGS && q->point.n;
+    bool sets = q->step != KSAVED_ACLS && q->point.n;
     if (sets ? slice_eq(noted, q->point) : !noted.n || q->is_restoring) {
         return 0;
     }
@@ -217,6 +219,19 @@ static void on_changed(struct kpending *p)
     op->done(op);
 }
 
+// `changes` has room for one more.
+static void store_changes(struct krecovery *op, int32_t n)
+{
+    n += note_point(op, &op->changes[n]);
+    struct kpending *p = kpending_new(op->remote->admin, op->mem, n);
+    p->begin = begin_change;
+    p->finish = on_changed;
+    p->owner = op;
+    if (!kpending_begin(p, CHANGES_MS)) {
+        on_changed(p);
+    }
+}
+
 static void add_missing(struct krecovery *op)
 {
     struct kremote *r = op->remote;
@@ -229,14 +244,7 @@ static void add_missing(struct krecovery *op)
                       "restore with --from");
         n = 0;
     }
-    n += note_point(op, &op->changes[n]);
-    struct kpending *p = kpending_new(r->admin, op->mem, n);
-    p->begin = begin_change;
-    p->finish = on_changed;
-    p->owner = op;
-    if (!kpending_begin(p, CHANGES_MS)) {
-        on_changed(p);
-    }
+    store_changes(op, n);
 }
 
 static int16_t error_of(enum err e)
@@ -267,6 +275,10 @@ static void on_run(struct ktransfer *t)
     } else if (step == KSAVED_SETTINGS || step == KSAVED_ACLS) {
         kowner_refresh(op->remote);
         add_missing(op);
+        return;
+    } else if (step == KSAVED_NOTE) {
+        op->changes = arena_alloc(op->mem, sizeof(*op->changes));
+        store_changes(op, 0);
         return;
     }
     op->done(op);

@@ -54,6 +54,7 @@ enum ksaved_step {
     KSAVED_CHOOSE,
     KSAVED_POINTS, // returns all `points`, the oldest first, and `choice.dropped` of the newest
     KSAVED_DRILL,  // notes in the cluster that a read-only restore has ended
+    KSAVED_NOTE,   // only notes the point, before the prefix is taken; `is_done`
     KSAVED_STEPS
 };
 

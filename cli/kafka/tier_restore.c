@@ -285,11 +285,23 @@ static int await_brokers(struct krestore *r, int64_t silence_ms)
     }
 }
 
+// A command that is repeated without --at must not go on with the newest point.
+static int note_point(struct krestore *r)
+{
+    int code;
+    const struct restore_cluster_response *a =
+        krestore_step(r, (struct restore_cluster_request){.step = KSAVED_NOTE}, &code);
+    return a && !a->is_done ? kshell_refuse(r->k, "the controllers store no changes") : code;
+}
+
 int krestore_take_prefix(struct krestore *r, bool writes_claim, bool is_restoring)
 {
     struct kshell *k = r->k;
     const struct restore_cluster_response_owner *owner = &r->first->owner;
     int code = await_silence(r);
+    if (code == CLI_OK && writes_claim && is_restoring && r->until_ms) {
+        code = note_point(r);
+    }
     if (code == CLI_OK && writes_claim) {
         struct restore_cluster_request q = {KSAVED_TAKE, .owner = owner->id,
                                             .is_restoring = is_restoring};
@@ -501,7 +513,6 @@ static int report(struct krestore *r, int code)
 
 static int run(struct krestore *r)
 {
-    must(r->first);
     struct kshell *k = r->k;
     const struct restore_cluster_response_owner *owner = &r->first->owner;
     bool has_choice = k->args.n || kshell_has(k, "from") || kshell_has(k, "at") ||
@@ -593,6 +604,7 @@ int kcmd_tier_restore(struct kshell *k)
     struct krestore r = {.k = k, .to = kto_any(), .is_read_only = kshell_has(k, "read-only")};
     int code = prepare(&r);
     if (code == CLI_OK) {
+        must(r.first);
         code = kshell_has(k, "list")     ? list_generations(&r)
                : kshell_has(k, "points") ? krestore_list_points(&r)
                                          : run(&r);

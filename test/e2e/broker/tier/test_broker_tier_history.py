@@ -125,7 +125,7 @@ def test_a_partition_that_is_added_again_is_not_mixed_with_the_former_one(tmp_pa
         firsts = [a.topic(name).fill(3) for name in (*names, "same")]
         ids = [log.client.topic_id(log.topic) for log in firsts]
         early = save(a)["round"]
-        former = [grow(a, name, b"former") for name in names][0]
+        former, _ = (grow(a, name, b"former") for name in names)
         shell(a).ok("topic", "delete", "deleted", "--yes")
         a.wait(lambda: shell(a).json("tier", "restore", "--points")["dropped_topics"], "it is gone")
         late = save(a)["round"]
@@ -272,6 +272,21 @@ def test_a_point_that_appears_during_the_takeover_is_not_lost(original, tmp_path
         with bucket.failing(stores.DOWN, writes_it):
             assert "repeat the command" in refusal(c)
         assert restore(c)["point"] == wanted
+
+
+def test_the_point_outlasts_an_interruption_of_the_takeover(original, tmp_path):
+    with (copy_of(original.c.store, tmp_path, stores.FaultyS3) as bucket,
+          empty_cluster(tmp_path, bucket) as c):
+        def is_taken():
+            return ("PUT", points.OWNER) in bucket.seen()
+
+        with (bucket.failing(stores.DOWN, lambda method, _: method == "GET" and is_taken()),
+              shell(c).start("tier", "restore", "-y", "--at", original.early["time_ms"]) as first):
+            c.wait(lambda: b"taken over" in first.stderr.readline(), "it waits for the lease")
+            first.kill()
+        c.wait(lambda: shell(c).run("tier", "restore", "-y").returncode == 0, "it is repeated")
+        for log in original.before:
+            check_exactly(moved(log, c))
 
 
 @pytest.mark.long
