@@ -42,6 +42,36 @@ static void add_dropped(const struct backup_point *p, struct arena *mem, struct 
     }
 }
 
+// A point has no offsets in a topic that its cluster lacked. Returns the last point that has them,
+// or -1.
+static int64_t last_round_of(const struct kchoice *c, const struct backup_topic *gone)
+{
+    int64_t ms = INT64_MAX, round = -1;
+    for (int32_t i = 0; i < gone->partitions_n; i++) {
+        int64_t as_of_ms = gone->partitions[i].saved.as_of_ms;
+        ms = as_of_ms >= 0 && as_of_ms < ms ? as_of_ms : ms;
+    }
+    for (size_t i = 0; i < c->listing.points_n && ms < INT64_MAX; i++) {
+        const struct kpoint_name *name = &c->listing.points[i];
+        round = name->round < c->point->round && name->time_ms <= ms ? name->round : round;
+    }
+    return round;
+}
+
+// After add_dropped(), which has made room for all topics.
+static void add_gone(const struct kchoice *c, const struct kchoice_wish *wish, struct arena *mem,
+                     struct restore_choice *to)
+{
+    for (int32_t i = 0; i < c->point->topics_n; i++) {
+        const struct backup_topic *t = &c->point->topics[i];
+        int64_t round = kchoice_is_gone(t) && kchoice_wants(wish, t) ? last_round_of(c, t) : -1;
+        if (round >= 0) {
+            to->dropped[to->dropped_n++] =
+                (struct restore_dropped_topic){arena_copy(mem, t->name), t->id, round};
+        }
+    }
+}
+
 // ---- ids that a restored topic must not get
 
 // A topic of the chosen point.
@@ -247,6 +277,7 @@ enum err khistory_choose(const struct karchive *a, const struct restore_cluster_
         struct kpoint_name name = kpoint_name_of(c.point);
         to->point = khistory_describe(&name, a->mem);
         add_dropped(c.point, a->mem, to);
+        add_gone(&c, &wish, a->mem, to);
         add_gaps(c.point, a->mem, to);
         e = to->gap_count ? find_gapless(a, &c, to) : ERR_OK;
         e = e ? e : find_safe_offsets(a, &c, &wish, response);

@@ -50,7 +50,8 @@ enum ksaved_step {
     // Returns the `choice` of the `point`, or else of the newest point of `generation` (zero: any)
     // up to `until_ms` and `round` (-1: any). Unless it `takes_incomplete`, the bucket has all of
     // its objects, or those of the `topics`. If some of their partitions have gaps, `points` has an
-    // earlier one whose offsets are not ahead of those partitions.
+    // earlier one whose offsets are not ahead of those partitions. `dropped` also has the `topics`
+    // that the point's cluster lacked, with the last point that has the offsets in them.
     KSAVED_CHOOSE,
     KSAVED_POINTS, // returns all `points`, the oldest first, and `choice.dropped` of the newest
     KSAVED_DRILL,  // notes in the cluster that a read-only restore has ended

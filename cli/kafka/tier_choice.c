@@ -216,6 +216,7 @@ struct match {
     struct kmsg_uuid id;
     int64_t last_round; // -1: the point has it
     int others;         // with that name
+    bool is_gone;       // the point has its records, although its cluster lacked it
 };
 
 static void consider(struct krestore *r, struct match *best, const char *wanted, struct slice name,
@@ -244,12 +245,15 @@ static struct match find_match(struct krestore *r, const char *wanted)
         enum rank rank = t->is_gone                      ? r->until_ms ? EXISTS : GONE
                          : t->has_records || r->until_ms ? LACKING
                                                          : EXISTS;
-        consider(r, &best, wanted, t->name, (struct match){rank, t->id, .last_round = -1});
+        consider(r, &best, wanted, t->name,
+                 (struct match){rank, t->id, .last_round = -1, .is_gone = t->is_gone});
     }
     for (int32_t i = 0; i < r->choice.dropped_n && !(r->until_ms && best.rank); i++) {
         const struct restore_dropped_topic *d = &r->choice.dropped[i];
-        consider(r, &best, wanted, d->name,
-                 (struct match){DROPPED, d->id, .last_round = d->last_round});
+        if (!best.is_gone || !is_same(&best.id, &d->id)) {
+            consider(r, &best, wanted, d->name,
+                     (struct match){DROPPED, d->id, .last_round = d->last_round});
+        }
     }
     return best;
 }
@@ -360,8 +364,16 @@ static int add_topic(struct krestore *r, const struct saved_topic *saved, struct
     const char *as = kshell_option(k, "as");
     const struct restore_choice *c = &r->choice;
     struct krestore_topic *t = &r->topics[r->topics_n++];
-    *t = (struct krestore_topic){
-        .saved = saved, .name = as ? slice_str(as) : saved->name, .id = saved->id, .backup_ms = -1};
+    *t = (struct krestore_topic){.saved = saved,
+                                 .name = as ? slice_str(as) : saved->name,
+                                 .id = saved->id,
+                                 .offsets_round = -1,
+                                 .backup_ms = -1};
+    for (int32_t i = 0; saved->is_gone && i < c->dropped_n; i++) {
+        if (is_same(&c->dropped[i].id, &saved->id)) {
+            t->offsets_round = c->dropped[i].last_round;
+        }
+    }
     const struct kmanage_topic *is = kmanage_topic_find(&r->present, t->name);
     bool exists = is && is_same(&is->id, &saved->id);
     bool is_of_own_point = c->point.name.n && is_own(r, &c->point.generation) && !saved->is_gone;

@@ -31,6 +31,7 @@ struct run {
         struct slice name; // first
         const struct krestore_topic *topic;
     } *by_name;
+    int64_t round;          // of the point whose offsets are being read; -1: the chosen one
     int32_t topics_n;       // of those that exist
     struct offset *offsets; // to commit; those of a group are adjacent
     size_t offsets_n, offsets_cap;
@@ -146,7 +147,8 @@ static void add_saved(struct run *x, const struct saved_group *g,
         const struct saved_position *p = &g->positions[i];
         const struct by_id *t =
             bsearch(&p->topic_id, x->by_id, (size_t)x->topics_n, sizeof(*t), compare_ids);
-        if (!t || p->offset < 0 || p->partition >= t->topic->saved->partitions ||
+        if (!t || t->topic->offsets_round != x->round || p->offset < 0 ||
+            p->partition >= t->topic->saved->partitions ||
             has_offset(is, t->topic->name, p->partition)) {
             continue;
         }
@@ -157,7 +159,7 @@ static void add_saved(struct run *x, const struct saved_group *g,
             why = "the end of a partition is unknown";
         } else {
             struct saved_position at =
-                r->earlier ? go_back(p, then, t->topic->starts[p->partition]) : *p;
+                r->earlier && x->round < 0 ? go_back(p, then, t->topic->starts[p->partition]) : *p;
             add(x,
                 (struct offset){g->name, t->topic->name, at.metadata, p->partition, at.offset,
                                 .is_share = g->is_share,
@@ -171,24 +173,23 @@ static void add_saved(struct run *x, const struct saved_group *g,
     }
 }
 
-static int plan(struct run *x)
+// `from` is NULL for the chosen point.
+static int add_point(struct run *x, const struct restore_point *from, int32_t group_partitions)
 {
     struct krestore *r = x->r;
-    for (int32_t i = 0; i < x->present.groups_n; i++) {
-        lower_present(x, &x->present.groups[i]);
-    }
     int code = CLI_OK;
-    for (int32_t i = 0; i < r->saved->group_partitions && code == CLI_OK; i++) {
+    x->round = from ? from->round : -1;
+    for (int32_t i = 0; i < group_partitions && code == CLI_OK; i++) {
         void *content, *earlier = NULL;
         int64_t time_ms;
         const char *why = NULL;
-        code = krestore_read(r, NULL, i, &content, &time_ms, &why);
+        code = krestore_read(r, from, i, &content, &time_ms, &why);
         const struct saved_groups *all = content;
         if (code == CLI_OK && !all) {
             krestore_add(r, &r->losses, "the groups in partition %d of __consumer_offsets: %s", i,
                          why);
         }
-        if (code == CLI_OK && all && all->groups_n && r->earlier) {
+        if (code == CLI_OK && all && all->groups_n && r->earlier && !from) {
             code = krestore_read(r, r->earlier, i, &earlier, &time_ms, &why);
         }
         if (earlier) {
@@ -196,6 +197,51 @@ static int plan(struct run *x)
         }
         for (int32_t k = 0; all && k < all->groups_n; k++) {
             add_saved(x, &all->groups[k], earlier);
+        }
+    }
+    return code;
+}
+
+// Adds the offsets of all topics that have the round of this one.
+static int add_last_point(struct run *x, const struct krestore_topic *t)
+{
+    struct krestore *r = x->r;
+    int code;
+    const struct restore_cluster_response *a =
+        krestore_step(r, (struct restore_cluster_request){.step = KSAVED_POINTS}, &code);
+    const struct restore_point *from = NULL;
+    for (int32_t i = 0; a && i < a->points_n; i++) {
+        from = a->points[i].round == t->offsets_round ? &a->points[i] : from;
+    }
+    void *content = NULL;
+    int64_t time_ms;
+    const char *why = "their point has expired";
+    code = from ? krestore_read(r, from, KSAVED_CLUSTER, &content, &time_ms, &why) : code;
+    if (code == CLI_OK && !content) {
+        krestore_add(r, &r->losses, "the offsets in %s: %s", kshell_text(r->k, t->name), why);
+    }
+    const struct saved_cluster *then = content;
+    return code == CLI_OK && then ? add_point(x, from, then->group_partitions) : code;
+}
+
+static int plan(struct run *x)
+{
+    struct krestore *r = x->r;
+    for (int32_t i = 0; i < x->present.groups_n; i++) {
+        lower_present(x, &x->present.groups[i]);
+    }
+    int code = add_point(x, NULL, r->saved->group_partitions);
+    for (const struct krestore_topic *t = r->topics; t < r->topics + r->topics_n; t++) {
+        bool is_due = t->offsets_round >= 0;
+        for (const struct krestore_topic *u = r->topics; u < t && is_due; u++) {
+            is_due = u->offsets_round != t->offsets_round;
+        }
+        if (is_due && code == CLI_OK) {
+            code = add_last_point(x, t);
+        } else if (t->state == KRESTORE_RESTORED && t->saved->is_gone && t->offsets_round < 0 &&
+                   r->choice.point.name.n) {
+            krestore_add(r, &r->losses, "the offsets that groups had in %s: no kept point has them",
+                         kshell_text(r->k, t->name));
         }
     }
     return code;

@@ -20,9 +20,10 @@ enum krestore_state { KRESTORE_WAITING, KRESTORE_RESTORED, KRESTORE_PRESENT, KRE
 
 struct krestore_topic {
     const struct saved_topic *saved;
-    struct slice name;   // in this cluster
-    struct kmsg_uuid id; // the same
-    bool is_copy;        // that id is new
+    struct slice name;     // in this cluster
+    struct kmsg_uuid id;   // the same
+    bool is_copy;          // that id is new
+    int64_t offsets_round; // of the point that has the offsets in it; -1: the chosen one
     enum krestore_state state;
     int64_t *starts;            // like `ends`
     int64_t *ends;              // of its partitions; -1: unknown. NULL unless the topic exists

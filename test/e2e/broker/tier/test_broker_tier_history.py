@@ -209,6 +209,19 @@ def test_a_deleted_topic_returns_with_its_segments_and_offsets(tmp_path):
         assert shell(c).json("tier", "verify", "--read")["strays"] == []
 
 
+def test_a_topic_that_was_left_out_returns_with_its_offsets(original, tmp_path):
+    bucket = copy_of(original.c.store, tmp_path)
+    with restored(tmp_path, bucket, "prices", nodes=2) as c:
+        save(c)
+        report = restore(c, "orders")
+        assert (report["offsets"], report["losses"]) == (1, [])
+        assert kclient.Client(c.brokers).committed("billing", "orders") == 40
+        for name in points.names_in(bucket, points.POINTS):
+            if c.report["generation"] in name:
+                bucket.delete(name)
+        assert "no kept point" in restore(c, "late")["losses"][0]
+
+
 def test_a_drill_writes_nothing_beside_the_running_original(tmp_path):
     with (stores.FaultyS3(tmp_path / "store") as store, stores.FaultyS3(tmp_path / "store") as view,
           view.failing(stores.REFUSE, lambda method, _: method not in ("GET", "LIST")),
