@@ -166,7 +166,8 @@ void kleftovers_find(const struct kremote *r, struct kfindings *to)
 {
     const struct kleftovers *x = &r->leftovers;
     for (size_t i = 0; x->is_in_charge && i < x->found.n; i++) {
-        if (lacks_topic(r, x->found.v[i])) {
+        if (lacks_topic(r, x->found.v[i]) &&
+            !kholds_have_topic(r, x->found.v[i]->topic_id.bytes, (struct mono){0})) {
             kfindings_add(
                 to, "unused_objects", KFINDING_NOTICE,
                 "the bucket has objects of topics that the cluster lacks, such as "

@@ -77,10 +77,8 @@ static void tell_snapshot_without_topic(void)
     krig_tell(r, n);
 }
 
-#define SETTINGS                              \
-    "remote.log.storage.system.enable=true\n" \
-    "rsm.config.storage.root=/store\n"        \
-    "remote.log.backup.max.lag.ms=-1\n"
+#define STORE    "remote.log.storage.system.enable=true\nrsm.config.storage.root=/store\n"
+#define SETTINGS STORE "remote.log.backup.max.lag.ms=-1\n"
 
 static void begin(struct krig *rig)
 {
@@ -114,6 +112,25 @@ static void test_a_deletion_in_the_log_removes_the_objects(void **state)
     pass_a_minute();
     assert_false(has_object(SEGMENT));
     assert_false(status_names(""));
+}
+
+static int setup_with_backup(void **state)
+{
+    (void)state;
+    begin(krig_new_under_kafka(STORE));
+    return 0;
+}
+
+static void test_what_a_restore_point_holds_is_not_named(void **state)
+{
+    (void)state;
+    krig_topic_gone(r, "t");
+    for (int i = 0; i < 4; i++) {
+        pass_a_minute();
+        assert_true(has_object(SEGMENT));
+        assert_false(status_names(""));
+    }
+    krig_crash(r, false); // nothing carries the requests of a last round
 }
 
 static void test_after_a_snapshot_they_are_named_until_the_operator_deletes_them(void **state)
@@ -255,6 +272,8 @@ static void test_only_a_confirmed_member_deletes_objects_after_the_period(void *
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_what_a_restore_point_holds_is_not_named,
+                                        setup_with_backup, teardown),
         TEST(test_a_deletion_in_the_log_removes_the_objects),
         TEST(test_after_a_snapshot_they_are_named_until_the_operator_deletes_them),
         TEST(test_many_emptied_folders_are_not_listed_one_by_one),
