@@ -10,7 +10,7 @@
 #include "broker/storage/store/store.h"
 
 enum {
-    SKEW_MS = 300000,  // between the clocks of a cluster and of its copy
+    SKEW_MS = 300000,  // between the clocks of the brokers
     SIGNS_OF_RIVAL = 2 // one may be the late write of a broker that has since stopped
 };
 
@@ -194,9 +194,7 @@ static bool is_silent(struct kremote *r)
         return false;
     }
     int64_t silence_ms = kowner_silence_ms(&o->claim);
-    bool is_old =
-        o->watch.sign_ms >= 0 && r->env->wall.ms - o->watch.sign_ms > silence_ms + SKEW_MS;
-    if (!o->watch.signs && o->answers && (is_old || follows_clean_stop(r))) {
+    if (!o->watch.signs && o->answers && follows_clean_stop(r)) { // a copy's clock proves nothing
         return true;
     }
     o->watch.ends = mono_add_ms(o->watch.seen, silence_ms + (o->answers ? 0 : silence_ms / 2));
