@@ -124,6 +124,7 @@ def test_a_partition_that_is_added_again_is_not_mixed_with_the_former_one(tmp_pa
     with empty_cluster(tmp_path, stores.Folder(tmp_path / "bucket")) as a:
         firsts = [a.topic(name).fill(3) for name in (*names, "same")]
         ids = [log.client.topic_id(log.topic) for log in firsts]
+        wait_saved(*firsts)
         early = save(a)["round"]
         former, _ = (grow(a, name, b"former") for name in names)
         shell(a).ok("topic", "delete", "deleted", "--yes")
@@ -165,7 +166,7 @@ def test_a_topic_is_copied_under_another_name(original):
 def test_a_name_means_the_deleted_topic_and_its_settings_can_be_replaced(tmp_path):
     with empty_cluster(tmp_path, stores.Folder(tmp_path / "bucket")) as c:
         old = c.topic("orders", {"retention.ms": 3600_000, "retention.bytes": 1 << 30}).fill(3)
-        save(c)
+        wait_saved(old)
         shell(c).ok("topic", "delete", "orders", "--yes")
         c.wait(lambda: shell(c).json("tier", "restore", "--points")["dropped_topics"], "it is gone")
         c.topic("orders").fill(1)
@@ -212,7 +213,7 @@ def test_a_deleted_topic_returns_with_its_segments_and_offsets(tmp_path):
 def test_a_topic_that_was_left_out_returns_with_its_offsets(original, tmp_path):
     bucket = copy_of(original.c.store, tmp_path)
     with restored(tmp_path, bucket, "prices", nodes=2) as c:
-        save(c)
+        c.wait(lambda: points.newest(bucket)["round"] > c.report["point"], "it has a point")
         report = restore(c, "orders")
         assert (report["offsets"], report["losses"]) == (1, [])
         assert kclient.Client(c.brokers).committed("billing", "orders") == 40
