@@ -4,15 +4,48 @@
 // first part of a restore.
 #include "cli/kafka/tier_restore.h"
 
-// Sets r->first.
+enum { LOOK_AGAIN_MS = 300 };
+
+// A broker of a copy takes the claim for its own, until it has watched the prefix for a while.
+static int ask_if_watching(struct krestore *r, bool *is)
+{
+    int code = CLI_OK;
+    const struct restore_cluster_response *a =
+        r->first->owner.is_self
+            ? krestore_step(r, (struct restore_cluster_request){.step = KSAVED_AWAIT}, &code)
+            : NULL;
+    *is = a && !a->is_done;
+    return code;
+}
+
+// Sets r->first. All brokers share the time for their watch, which counts from `began`.
+static int look_at(struct krestore *r, int32_t broker, struct mono began)
+{
+    struct kshell *k = r->k;
+    r->to = kto_node(broker);
+    for (;;) {
+        int code;
+        bool waits = false;
+        r->first = krestore_step(r, (struct restore_cluster_request){.step = KSAVED_LOOK}, &code);
+        code = r->first ? ask_if_watching(r, &waits) : code;
+        if (!waits ||
+            mono_diff_ms(k->env->now, began) > r->first->owner.silence_ms + k->timeout_ms) {
+            return code;
+        }
+        if (!kshell_sleep(k, LOOK_AGAIN_MS)) {
+            return CLI_INTERRUPTED;
+        }
+    }
+}
+
 static int look_everywhere(struct krestore *r, const struct metadata_response *m)
 {
     int code = m->brokers_n ? CLI_OK : kshell_refuse(r->k, "no broker runs");
+    struct mono began = r->k->env->now;
     for (int32_t i = 0; i < m->brokers_n && code == CLI_OK; i++) {
         const struct restore_cluster_response *last = r->first;
-        r->to = kto_node(m->brokers[i].node_id);
-        r->first = krestore_step(r, (struct restore_cluster_request){.step = KSAVED_LOOK}, &code);
-        if (last && r->first &&
+        code = look_at(r, m->brokers[i].node_id, began);
+        if (code == CLI_OK && last && r->first &&
             (last->owner.is_self != r->first->owner.is_self ||
              memcmp(&last->owner.id, &r->first->owner.id, sizeof(last->owner.id)) != 0)) {
             code = kshell_refuse(r->k,

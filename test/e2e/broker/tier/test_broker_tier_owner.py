@@ -149,11 +149,11 @@ def test_copied_disks_stay_passive_until_they_replace_the_original(tmp_path, nod
             live.start().settle()
         with c:
             own = with_own_server(c, store)
-            wait_finding(c.start(), "bucket_of_another_cluster", "the same ids")
+            assert "is running" in shell(c.start()).fails(NO, "tier", "claim", "--yes")
+            wait_finding(c, "bucket_of_another_cluster", "the same ids")
             c.settle()
             copied = same_log(log, c).fill(20)
             copied.check()
-            assert "is running" in shell(c).fails(NO, "tier", "claim", "--yes")
             live.stop()
             for _ in range(2):  # longer than a silence
                 outlast_two_looks(c, own)
