@@ -96,6 +96,7 @@ int kcmd_tier_claim(struct kshell *k)
     if (code != CLI_OK) {
         return code;
     }
+    must(r.first);
     bool takes = !r.first->owner.is_self;
     code = takes ? confirm(&r, m->cluster_id) : CLI_OK;
     code = code == CLI_OK ? krestore_take_prefix(&r, takes, false) : code;
