@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Mapping, Sequence
@@ -100,11 +101,12 @@ def objects_in(minio: stores.MinIO, prefix: str) -> dict[str, int]:
             for item in page.iterfind("{*}Contents")}
 
 
-def download(port: int, sizes: Mapping[str, int]) -> float:
-    """Reads these objects in parallel. Returns MB a second."""
+def download(port: int, sizes: Mapping[str, int], folder: str | None = None) -> float:
+    """Reads these objects in parallel, into memory or into synced files. Returns MB a second."""
     def work(_: int) -> int:
         got, room = 0, bytearray(DOWNLOAD_PART)
-        with contextlib.closing(http.client.HTTPConnection(host)) as conn:
+        with (contextlib.closing(http.client.HTTPConnection(host)) as conn,
+              tempfile.TemporaryFile(buffering=0, dir=folder) as file):
             for target, at in left:
                 conn.request("GET", target, headers={
                     **stores.signed("GET", target, host),
@@ -112,7 +114,10 @@ def download(port: int, sizes: Mapping[str, int]) -> float:
                 response = conn.getresponse()
                 if response.status != http.HTTPStatus.PARTIAL_CONTENT:
                     raise servers.Failed(f"MinIO refuses {target}: {response.status}")
-                got += response.readinto(room)
+                size = response.readinto(room)
+                got += file.write(memoryview(room)[:size]) if folder else size
+            if folder:
+                os.fdatasync(file.fileno())
         return got
 
     host = f"127.0.0.1:{port}"
