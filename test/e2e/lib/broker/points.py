@@ -63,15 +63,21 @@ def wait_saved(*logs, start=None):
 
 def wait_all_saved(c):
     """Waits until `tier status` says that all backups are newer than this call."""
+    def lags():
+        shown.update(json.loads(kshell.Shell(c.addresses).run("tier", "status", "--json").stdout))
+        return [lag for lag in (*(b["metadata_backup_lag_ms"] for b in shown["brokers"]),
+                                *(t["tier"]["backup_lag_ms"] for t in shown["topics"] if t["tier"]))
+                if lag is not None]
+
     def are_newer():
         passed_ms = (time.monotonic() - began) * 1000
-        shown.update(json.loads(kshell.Shell(c.addresses).run("tier", "status", "--json").stdout))
-        lags = [*(b["metadata_backup_lag_ms"] for b in shown["brokers"]),
-                *(t["tier"]["backup_lag_ms"] for t in shown["topics"] if t["tier"])]
-        known = [lag for lag in lags if lag is not None]
-        return known and max(known) < passed_ms
+        return (known := lags()) and max(known) < passed_ms
 
-    began, shown = time.monotonic(), {}
+    shown = {}
+    # Before the first point, a lag counts from when its broker could have begun one.
+    c.wait(lambda: lags() and any(
+        b["metadata_backup_lag_ms"] is not None for b in shown["brokers"]), lambda: shown)
+    began = time.monotonic()
     c.wait(are_newer, lambda: shown)
 
 
