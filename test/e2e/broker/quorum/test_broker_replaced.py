@@ -30,7 +30,7 @@ def assert_refused(node, text=ORDER):
 
 
 def copy_disk(node, to):
-    shutil.copytree(node.data, to, ignore=shutil.ignore_patterns("reeve-stamp-*"))
+    shutil.copytree(node.data, to, ignore=shutil.ignore_patterns("reeve-stamp-*", "*.tmp"))
 
 
 def order(node):

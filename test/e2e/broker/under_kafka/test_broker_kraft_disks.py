@@ -216,7 +216,7 @@ def kept_aside(node):
                                     remove_its_folder, remove_its_last_segment, restore_a_copy])
 def test_the_last_leader_has_lost_records_at_a_clean_stop(c, p, tmp_path, mishap):
     last, other = p.create(count=2)
-    shutil.copytree(last.data, tmp_path / "copy")
+    shutil.copytree(last.data, tmp_path / "copy", ignore=shutil.ignore_patterns("*.tmp"))
     p.write()
     p.stop(other, last)
     mishap(last, tmp_path / "copy")
