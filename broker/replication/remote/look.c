@@ -12,7 +12,7 @@ static bool note_object(void *search, const char *name, uint64_t size)
 {
     (void)size;
     struct search *s = search;
-    struct slice rest = slice_skip(slice_str(name), s->folder_n);
+    struct slice rest = slice_skip(slice_of((const uint8_t *)name, strlen(name)), s->folder_n);
     s->has_backup = slice_has_prefix(rest, SLICE_LIT("backup/")) ||
                     slice_has_prefix(rest, SLICE_LIT("cluster/"));
     return !s->has_backup;
