@@ -48,6 +48,7 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
     if (!kentity_value(e, KLINK_CLIENT).p) {
         return (struct klink_conf){0};
     }
+    struct slice start = text_of(e, KLINK_START);
     return (struct klink_conf){.entity = e,
                                .name = slice_skip(e->image->name, strlen(KLINKS_FOLDER)),
                                .client = text_of(e, KLINK_CLIENT),
@@ -55,10 +56,40 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
                                .cluster_id = text_of(e, KLINK_CLUSTER_ID),
                                .topics = text_of(e, KLINK_TOPICS),
                                .groups = text_of(e, KLINK_GROUPS),
+                               .excluded_topics = text_of(e, KLINK_EXCLUDED_TOPICS),
+                               .excluded_groups = text_of(e, KLINK_EXCLUDED_GROUPS),
+                               .prefix = text_of(e, KLINK_PREFIX),
+                               .source_prefix = text_of(e, KLINK_SOURCE_PREFIX),
+                               .is_archive = slice_eq_str(text_of(e, KLINK_ARCHIVE), "true"),
+                               .start = !start.n                     ? KLINK_START_FIRST
+                                        : slice_eq_str(start, "end") ? KLINK_START_END
+                                                                     : number_of(start),
                                .copies_acls = slice_eq_str(text_of(e, KLINK_ACLS), "true"),
                                .is_paused = slice_eq_str(text_of(e, KLINK_PAUSED), "true"),
                                .rate = number_of(text_of(e, KLINK_RATE)),
                                .replicas = number_of(text_of(e, KLINK_REPLICAS))};
+}
+
+static struct slice swap_prefix(struct slice name, struct slice old, struct slice new,
+                                struct arena *mem)
+{
+    if (!name.p || !slice_has_prefix(name, old)) {
+        return SLICE_NULL;
+    }
+    name = slice_skip(name, old.n);
+    name = new.n &&name.n ? slice_str(arena_fmt(mem, "%.*s%.*s", SLICE_ARG(new), SLICE_ARG(name)))
+                          : name;
+    return ktopic_name_is_valid(name) ? name : SLICE_NULL;
+}
+
+struct slice klink_own_name(const struct klink_conf *c, struct slice at_source, struct arena *mem)
+{
+    return swap_prefix(at_source, c->source_prefix, c->prefix, mem);
+}
+
+struct slice klink_source_name(const struct klink_conf *c, struct slice own, struct arena *mem)
+{
+    return swap_prefix(own, c->prefix, c->source_prefix, mem);
 }
 
 struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, struct arena *mem)
@@ -131,7 +162,11 @@ static struct kmirror read_mirror(const struct kentity *e)
                         .ends = kentity_value(e, "ends"),
                         .cuts = kentity_value(e, "cuts"),
                         .end_cuts = kentity_value(e, "end.cuts"),
+                        .starts = kentity_value(e, "starts"),
+                        .limits = kentity_value(e, "limits"),
                         .stamp = stamp};
+    struct slice own = kentity_value(e, "own"); // earlier releases cut only in a reversal
+    m.is_own = own.p ? slice_eq_str(own, "true") : m.cuts.n || slice_eq_str(name, "rewinding");
     for (enum kmirror_state state = KMIRROR_CREATING; state < KMIRROR_STATES; state++) {
         m.state = slice_eq_str(name, state_names[state]) ? state : m.state;
     }
@@ -170,11 +205,11 @@ struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t
     return m.state == KMIRROR_ENDED ? SLICE_NULL : m.link;
 }
 
-int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n)
+int64_t *kmirror_read_offsets(struct slice list, struct arena *mem, int32_t *n)
 {
-    int64_t *ends = arena_alloc(mem, m->ends.n * sizeof(*ends));
+    int64_t *ends = arena_alloc(mem, list.n * sizeof(*ends));
     *n = 0;
-    for (struct slice rest = m->ends; rest.n;) {
+    for (struct slice rest = list; rest.n;) {
         struct slice word = ksetting_next_word(&rest, ',');
         if (!ksetting_read_rate(word, &ends[*n])) {
             break;
@@ -182,6 +217,11 @@ int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n)
         ++*n;
     }
     return ends;
+}
+
+int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n)
+{
+    return kmirror_read_offsets(m->ends, mem, n);
 }
 
 struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem)
@@ -275,6 +315,7 @@ void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmi
     struct arena *mem = &c->mem;
     long long since_ms = now_ms > m->since_ms ? now_ms : m->since_ms + 1;
     bool has_ends = m->state == KMIRROR_ENDED || m->state == KMIRROR_REWINDING;
+    bool has_cuts = m->cuts.n || m->state == KMIRROR_REWINDING;
     struct kcluster_setting all[] = {
         {SLICE_LIT(STAMP), slice_str(arena_fmt(mem, "%s %lld", state_names[m->state], since_ms))},
         {SLICE_LIT("link"), arena_copy(mem, m->link)},
@@ -283,6 +324,12 @@ void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmi
         {SLICE_LIT("why"), m->state == KMIRROR_STOPPED ? arena_copy(mem, m->why) : SLICE_NULL},
         {SLICE_LIT("cuts"), arena_copy(mem, m->cuts)},
         {SLICE_LIT("end.cuts"), arena_copy(mem, m->end_cuts)},
+        {SLICE_LIT("starts"), arena_copy(mem, m->starts)},
+        {SLICE_LIT("limits"),
+         m->state == KMIRROR_REWINDING ? arena_copy(mem, m->limits) : SLICE_NULL},
+        {SLICE_LIT("own"), m->is_own  ? SLICE_LIT("true")
+                           : has_cuts ? SLICE_LIT("false")
+                                      : SLICE_NULL},
         {SLICE_LIT("ends"), has_ends ? arena_copy(mem, m->ends) : SLICE_NULL}};
     c->topic.settings_n = sizeof(all) / sizeof(*all);
     for (int32_t i = 0; i < c->topic.settings_n && m->state == KMIRROR_NONE; i++) {

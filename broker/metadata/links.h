@@ -17,18 +17,26 @@
 #define KLINKS_FOLDER   "links/"
 #define KMIRRORS_FOLDER "mirrors/"
 
-// The keys of a link. The last two are prefixes.
-#define KLINK_CLIENT     "client"
-#define KLINK_FROM       "from"
-#define KLINK_CLUSTER_ID "cluster.id"
-#define KLINK_TOPICS     "topics"
-#define KLINK_GROUPS     "groups"
-#define KLINK_ACLS       "acls"
-#define KLINK_PAUSED     "paused"
-#define KLINK_RATE       "rate"
-#define KLINK_REPLICAS   "replicas"
-#define KLINK_SETTING    "set."
-#define KLINK_MADE_ACL   "acl."
+// The keys of a link. The last three are prefixes.
+#define KLINK_CLIENT          "client"
+#define KLINK_FROM            "from"
+#define KLINK_CLUSTER_ID      "cluster.id"
+#define KLINK_TOPICS          "topics"
+#define KLINK_GROUPS          "groups"
+#define KLINK_ACLS            "acls"
+#define KLINK_PAUSED          "paused"
+#define KLINK_RATE            "rate"
+#define KLINK_REPLICAS        "replicas"
+#define KLINK_EXCLUDED_TOPICS "topics.exclude"
+#define KLINK_EXCLUDED_GROUPS "groups.exclude"
+#define KLINK_PREFIX          "prefix"
+#define KLINK_SOURCE_PREFIX   "source.prefix"
+#define KLINK_START           "start"
+#define KLINK_ARCHIVE         "archive"
+#define KLINK_SERIAL          "serial"
+#define KLINK_GOAL            "goal."
+#define KLINK_SETTING         "set."
+#define KLINK_MADE_ACL        "acl."
 
 struct kentity;
 struct ktopic;
@@ -41,8 +49,23 @@ enum klink_action { // on the wire
     KLINK_PROMOTE,
     KLINK_FAILOVER,
     KLINK_REVERSE,
-    KLINK_DELETE
+    KLINK_DELETE,
+    KLINK_RESTORE // mirrors that have ended discard what was written since, and follow again
 };
+
+enum { KLINK_DRY_RUN = 64 };
+
+enum klink_loss_kind {  // on the wire
+    KLINK_LOSS_UNKNOWN, // something could not be compared
+    KLINK_LOSS_TOPIC,   // it has no mirror
+    KLINK_LOSS_GAP,     // offsets that a mirror lacks
+    KLINK_LOSS_CUT,     // offsets that are set aside
+    KLINK_LOSS_GROUP,
+    KLINK_LOSS_ACL,
+    KLINK_LOSS_KINDS
+};
+
+enum { KLINK_START_END = -1, KLINK_START_FIRST = -2 }; // as in ListOffsets
 
 enum kmirror_state { // on the wire
     KMIRROR_NONE,
@@ -59,8 +82,14 @@ enum kmirror_state { // on the wire
 struct klink_conf {
     const struct kentity *entity; // NULL: there is no such link
     struct slice name, client, from, cluster_id, topics, groups;
+    struct slice excluded_topics, excluded_groups; // empty: none
+    // A mirror's name is that of its source without `source_prefix`, after `prefix`. Neither ever
+    // changes. A reversal swaps them.
+    struct slice prefix, source_prefix;
     bool copies_acls, is_paused;
+    bool is_archive; // nothing at the source shortens its mirrors
     int64_t rate, replicas;
+    int64_t start; // of new mirrors: a time, or KLINK_START_...
 };
 
 struct kmirror {
@@ -71,10 +100,18 @@ struct kmirror {
     struct slice why;               // STOPPED
     struct slice ends;              // ENDED, REWINDING: see kmirror_ends()
     struct slice cuts, end_cuts;    // after REWINDING, and after ENDING: see kmirror_cut()
-    struct slice stamp;             // for kmirror_put()
+    // Lists like `ends`, or null.
+    struct slice starts; // the offsets at which the copy was asked to begin
+    struct slice limits; // REWINDING: a log that ends beyond its limit is not cut
+    // The topic was this cluster's own before a reversal. It keeps its settings and its start.
+    bool is_own;
+    struct slice stamp; // for kmirror_put()
 };
 
 struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name);
+// The names of a topic at the two sites, which may be in the arena. Null: it cannot have one there.
+struct slice klink_own_name(const struct klink_conf *c, struct slice at_source, struct arena *mem);
+struct slice klink_source_name(const struct klink_conf *c, struct slice own, struct arena *mem);
 // The keys with this prefix, without it, in the arena.
 struct kconfig klink_conf_below(const struct klink_conf *c, const char *prefix, struct arena *mem);
 // The names below one of the two folders, sorted, in the arena. The list ends with a null slice.
@@ -93,7 +130,9 @@ bool kmirror_applies(const struct kmirror *m, const struct kcluster_topic *t);
 struct slice kmirror_writer(const struct kmetadata *meta, const struct ktopic *t);
 const char *kmirror_state_name(enum kmirror_state state); // "copying"
 
-// The offsets at which the partitions part from the source, in the arena.
+// One offset for each partition, in the arena.
+int64_t *kmirror_read_offsets(struct slice list, struct arena *mem, int32_t *n);
+// The offsets at which the partitions part from the source.
 int64_t *kmirror_ends(const struct kmirror *m, struct arena *mem, int32_t *n);
 struct slice kmirror_fmt_ends(const int64_t *ends, int32_t n, struct arena *mem);
 

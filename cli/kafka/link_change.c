@@ -65,18 +65,33 @@ static bool read_settings(struct kshell *k, struct alter_link_request *q)
     return kshell_edits_agree(k, v, n);
 }
 
+static bool read_start(struct kshell *k, struct alter_link_request *q)
+{
+    const char *text = kshell_option(k, "start");
+    q->has_start = text;
+    q->start = text && strcmp(text, "latest") == 0 ? KLINK_START_END : KLINK_START_FIRST;
+    return !text || q->start == KLINK_START_END || strcmp(text, "earliest") == 0 ||
+           kshell_time(k, "start", &q->start);
+}
+
 int kshell_link_request(struct kshell *k, enum klink_action action, struct alter_link_request *q)
 {
     int64_t replicas = -1;
-    *q = (struct alter_link_request){.name = slice_str(k->args.arg[0]),
-                                     .action = (int8_t)action,
-                                     .topics = slice_str(kshell_option(k, "topics")),
-                                     .groups = slice_str(kshell_option(k, "groups")),
-                                     .copies_acls = -1,
-                                     .rate = -1};
+    *q = (struct alter_link_request){
+        .name = slice_str(k->args.arg[0]),
+        .action = (int8_t)action,
+        .topics = slice_str(kshell_option(k, "topics")),
+        .groups = slice_str(kshell_option(k, "groups")),
+        .excluded_topics = slice_str(kshell_option(k, "exclude-topics")),
+        .excluded_groups = slice_str(kshell_option(k, "exclude-groups")),
+        .prefix = slice_str(kshell_option(k, "prefix")),
+        .is_archive = -1,
+        .copies_acls = -1,
+        .rate = -1};
     q->only = kshell_names(k, 1, &q->only_n);
     q->only_n = kmanage_sort_unique(q->only, q->only_n, sizeof(*q->only));
     if (!kshell_at_most_one(k, "acls no-acls") || !kshell_at_most_one(k, "groups no-groups") ||
+        !kshell_at_most_one(k, "archive no-archive") || !read_start(k, q) ||
         !kshell_bytes(k, "rate", &q->rate) ||
         !kshell_number(k, "replicas", 0, INT16_MAX, &replicas) || !read_settings(k, q)) {
         return CLI_USAGE;
@@ -84,6 +99,9 @@ int kshell_link_request(struct kshell *k, enum klink_action action, struct alter
     q->replicas = (int16_t)replicas;
     if (kshell_has(k, "acls") || kshell_has(k, "no-acls")) {
         q->copies_acls = (int8_t)kshell_has(k, "acls");
+    }
+    if (kshell_has(k, "archive") || kshell_has(k, "no-archive")) {
+        q->is_archive = (int8_t)kshell_has(k, "archive");
     }
     q->groups = kshell_has(k, "no-groups") ? SLICE_LIT("") : q->groups;
     return read_source(k, q);
@@ -228,9 +246,10 @@ int kcmd_link_create(struct kshell *k)
 
 int kcmd_link_alter(struct kshell *k)
 {
-    static const char *const options[] = {"from",      "source-config", "topics",  "groups",
-                                          "no-groups", "acls",          "no-acls", "rate",
-                                          "replicas",  "set",           "unset"};
+    static const char *const options[] = {
+        "from",           "source-config", "topics",     "groups", "no-groups", "acls",
+        "no-acls",        "rate",          "replicas",   "set",    "unset",     "exclude-topics",
+        "exclude-groups", "archive",       "no-archive", "start"};
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         if (kshell_has(k, options[i])) {
             return change(k, KLINK_ALTER, "altered", "mirroring");

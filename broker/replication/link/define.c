@@ -9,7 +9,7 @@
 #include "broker/metadata/brokers.h"
 #include "broker/replication/link/alter.h"
 
-enum { KEYS_MAX = 9, PATTERN_MAX = 16384, FROM_MAX = 4096 };
+enum { KEYS_MAX = 16, PATTERN_MAX = 16384, FROM_MAX = 4096 };
 
 struct definition {
     struct kcall *listing, *acls, *links;
@@ -61,6 +61,16 @@ static void store(struct kalteration *x)
     add_key(&keys, v, KLINK_GROUPS, d->groups);
     add_key(&keys, v, KLINK_ACLS,
             q->copies_acls < 0 ? SLICE_NULL : slice_str(q->copies_acls ? "true" : "false"));
+    add_key(&keys, v, KLINK_EXCLUDED_TOPICS, q->excluded_topics);
+    add_key(&keys, v, KLINK_EXCLUDED_GROUPS, q->excluded_groups);
+    add_key(&keys, v, KLINK_PREFIX, q->prefix);
+    add_key(&keys, v, KLINK_ARCHIVE,
+            q->is_archive < 0 ? SLICE_NULL : slice_str(q->is_archive ? "true" : "false"));
+    add_key(&keys, v, KLINK_START,
+            !q->has_start                 ? SLICE_NULL
+            : q->start == KLINK_START_END ? SLICE_LIT("end")
+            : q->start < 0                ? SLICE_LIT("")
+                                          : number_or_null(q->start, &t->mem));
     add_key(&keys, v, KLINK_RATE, number_or_null(q->rate, &t->mem));
     add_key(&keys, v, KLINK_REPLICAS, number_or_null(q->replicas, &t->mem));
     add_key(&keys, v, KLINK_PAUSED, q->action == KLINK_REVERSE ? SLICE_LIT("false") : SLICE_NULL);
@@ -180,12 +190,16 @@ static void check_topics(struct kalteration *x)
     const struct definition *d = x->state;
     const struct metadata_response *r = d->source;
     bool lists = x->q->action != KLINK_REVERSE;
-    struct regex pattern;
-    klink_read_pattern(d->topics.p ? d->topics : klink_conf_of(&x->job).topics, &t->mem, &pattern);
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_selection selection;
+    conf.topics = d->topics.p ? d->topics : conf.topics;
+    conf.excluded_topics = x->q->excluded_topics.p ? x->q->excluded_topics : conf.excluded_topics;
+    conf.prefix = x->q->prefix.p ? x->q->prefix : conf.prefix;
+    klink_select(&conf, &t->mem, &selection);
     x->topics = lists ? arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->topics)) : x->topics;
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
         int32_t lacks = y->topic_authorized_operations < 0 ? 0 : ~y->topic_authorized_operations;
-        if (!klink_wants(&pattern, y)) {
+        if (!klink_wanted_topic(&selection, y, &t->mem).p) {
             continue;
         }
         if (lacks & (1 << KACL_READ | 1 << KACL_DESCRIBE_CONFIGS)) {

@@ -326,7 +326,7 @@ static void take_next(struct ktask *t)
 static void on_listed(struct ktask *t)
 {
     struct groups *x = (struct groups *)t;
-    struct regex pattern;
+    struct klink_selection selection;
     size_t most = 0;
     if (x->lists->like.failure.code) {
         ktask_response(t, &x->lists->like);
@@ -343,13 +343,13 @@ static void on_listed(struct ktask *t)
         }
     }
     x->names = arena_alloc(&t->mem, most * sizeof(*x->names));
-    struct slice text = klink_conf_of(&x->job).groups;
-    klink_read_pattern(rewinds(x) ? SLICE_LIT("(?s).*") : text, &t->mem, &pattern);
+    struct klink_conf conf = klink_conf_of(&x->job);
+    klink_select(&conf, &t->mem, &selection);
     for (int32_t i = 0; i < x->lists->n; i++) {
         const struct list_groups_response *r = x->lists->v[i]->response;
         for (int32_t k = 0; r && k < r->groups_n; k++) {
             if (!slice_eq_str(r->groups[k].protocol_type, "share") &&
-                klink_matches(&pattern, r->groups[k].group_id)) {
+                (rewinds(x) || klink_wants_group(&selection, r->groups[k].group_id))) {
                 x->names[x->n++] = r->groups[k].group_id;
             }
         }

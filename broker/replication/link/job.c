@@ -3,11 +3,12 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "broker/outbound/changes/admin.h"
 
-enum { TIMEOUT_MS = 15000, TROUBLE_MAX = 600, PATTERN_STEPS = 100000 };
+enum { TIMEOUT_MS = 15000, TROUBLE_MAX = 600 };
 
 // ---- life
 
@@ -79,6 +80,25 @@ void klink_trouble(struct klink_job *j, const char *fmt, ...)
     if (root->troubles_n < KLINK_TROUBLES_MAX) {
         root->troubles[root->troubles_n++] = arena_copy(&root->task.mem, slice_str(text));
     }
+}
+
+void klink_loss(struct klink_job *j, struct link_loss loss, const char *fmt, ...)
+{
+    char text[TROUBLE_MAX];
+    if (j->root->losses) {
+        va_list ap;
+        va_start(ap, fmt);
+        vsnprintf(text, sizeof(text), fmt, ap);
+        va_end(ap);
+        loss.text = slice_str(text);
+        klink_losses_add(j->root->losses, loss);
+    }
+}
+
+bool klink_concerns(const struct klink_job *j, struct slice mirror)
+{
+    size_t n = (size_t)j->root->only_n;
+    return !n || bsearch(&mirror, j->root->only, n, sizeof(mirror), klinks_compare);
 }
 
 // ---- the source
@@ -186,26 +206,4 @@ struct kmirror klink_mirror(const struct klink_job *j, struct slice topic)
     const struct ktopic *t = ktopics_get(&meta->topics, topic);
     struct kmirror m = kmirror_of(meta, t);
     return slice_eq(m.link, j->name) && !t->image->deleting ? m : (struct kmirror){0};
-}
-
-// ---- patterns
-
-bool klink_read_pattern(struct slice text, struct arena *mem, struct regex *to)
-{
-    bool is_read = regex_read(text, REGEX_RE2, mem, to);
-    to->ops = is_read ? to->ops : NULL;
-    return is_read;
-}
-
-bool klink_matches(const struct regex *pattern, struct slice name)
-{
-    size_t steps = 0;
-    return pattern->ops && regex_test(pattern, name, PATTERN_STEPS, &steps) == REGEX_MATCH;
-}
-
-// Two underscores begin the names of the topics that belong to the cluster itself.
-bool klink_wants(const struct regex *pattern, const struct metadata_response_topic *t)
-{
-    return t->name.p && ktopic_name_is_valid(t->name) && !t->is_internal &&
-           !slice_has_prefix(t->name, SLICE_LIT("__")) && klink_matches(pattern, t->name);
 }

@@ -4,9 +4,9 @@
 // metadata. Each file of this folder has one kind of it.
 #pragma once
 
-#include "base/regex.h"
-#include "broker/metadata/links.h"
 #include "broker/replication/link/keeper.h"
+#include "broker/replication/link/losses.h"
+#include "broker/replication/link/selection.h"
 
 enum { KLINK_TROUBLES_MAX = 8 };
 
@@ -21,6 +21,9 @@ struct klink_job {
     LIST_HEAD(, klink_write) writes;
     struct slice troubles[KLINK_TROUBLES_MAX];
     int32_t troubles_n;
+    struct klink_losses *losses; // NULL unless it checks a command
+    const struct slice *only;    // sorted: the mirrors that this command names, or none for all
+    int32_t only_n;
 };
 
 // A change of an entity, for which the job's next stage waits.
@@ -44,6 +47,10 @@ struct kcall *klink_list_topics(struct klink_job *j, bool with_rights); // at th
 // Fails the job unless it is a response of the link's source.
 const struct metadata_response *klink_topics_of(struct klink_job *j, const struct kcall *call);
 void klink_trouble(struct klink_job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+// Notes something that the root's command would lose, if it checks one. See struct link_loss.
+void klink_loss(struct klink_job *j, struct link_loss loss, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+bool klink_concerns(const struct klink_job *j, struct slice mirror); // see `only`
 
 struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
                                      const struct kmirror *m);
@@ -53,10 +60,6 @@ void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirr
 struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
                                    struct kconfig keys);
 
-// False: the text is no pattern. Nothing matches a pattern that could not be read.
-bool klink_read_pattern(struct slice text, struct arena *mem, struct regex *to);
-bool klink_matches(const struct regex *pattern, struct slice name);
-bool klink_wants(const struct regex *pattern, const struct metadata_response_topic *t);
 struct kmirror klink_mirror(const struct klink_job *j,
                             struct slice topic); // NONE: not of this link
 

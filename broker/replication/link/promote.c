@@ -186,11 +186,12 @@ static void on_listed(struct ktask *t)
     struct promotion *p = x->state;
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct metadata_response *r = klink_topics_of(&x->job, p->listing);
-    struct regex pattern;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_selection selection;
     if (!r) {
         return;
     }
-    klink_read_pattern(klink_conf_of(&x->job).topics, &t->mem, &pattern);
+    klink_select(&conf, &t->mem, &selection);
     p->latest = (struct list_offsets_request){
         .replica_id = -1,
         .timeout_ms = t->timeout_ms,
@@ -199,7 +200,7 @@ static void on_listed(struct ktask *t)
         if (y->name.p && klink_mirror(&x->job, y->name).state == KMIRROR_COPYING &&
             kalteration_names(x, y->name)) {
             add_topic(x, y);
-        } else if (!x->q->only_n && klink_wants(&pattern, y) &&
+        } else if (!x->q->only_n && klink_wanted_topic(&selection, y, &t->mem).p &&
                    !ktopics_get(&meta->topics, y->name)) {
             ktask_fail(t, KERR_INVALID_REQUEST, "the source's topic %.*s has no mirror yet",
                        SLICE_ARG(y->name));

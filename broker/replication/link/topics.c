@@ -456,12 +456,12 @@ static void review(struct topics *x, struct slice name)
 }
 
 // What remains are the mirrors, and the topics that have to become ones.
-static void keep_wanted(struct topics *x, const struct regex *pattern)
+static void keep_wanted(struct topics *x, const struct klink_selection *selection)
 {
     const struct topic *end = x->v + x->n;
     x->n = 0;
     for (const struct topic *p = x->v; p < end; p++) {
-        if (!p->state && !klink_wants(pattern, p->theirs)) {
+        if (!p->state && !klink_wanted_topic(selection, p->theirs, &x->job.task.mem).p) {
             continue;
         }
         const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
@@ -480,10 +480,12 @@ static void on_listed(struct ktask *t)
     struct topics *x = (struct topics *)t;
     const struct kmetadata *meta = x->job.keeper->meta;
     const struct metadata_response *r = klink_topics_of(&x->job, x->listing);
-    struct regex pattern;
-    if (!r || !klink_read_pattern(klink_conf_of(&x->job).topics, &t->mem, &pattern)) {
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_selection selection;
+    if (!r || !conf.entity) {
         return;
     }
+    klink_select(&conf, &t->mem, &selection);
     x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
         if (y->name.p) {
@@ -494,7 +496,7 @@ static void on_listed(struct ktask *t)
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
         review(x, *name);
     }
-    keep_wanted(x, &pattern);
+    keep_wanted(x, &selection);
     ask_for_configs(x);
 }
 

@@ -60,6 +60,7 @@ static void put_mirror(const struct ktopic *t, const struct kmirror *m, struct a
                                          .state = (int8_t)m->state,
                                          .since_ms = m->since_ms,
                                          .why = m->why,
+                                         .is_own = m->is_own,
                                          .partition_count = t->image->partitions_n};
     to->ends = kmirror_ends(m, mem, &to->ends_n);
     to->partitions = arena_alloc(mem, (size_t)t->replicas_n * sizeof(*to->partitions));
@@ -84,6 +85,13 @@ static void put_link(const struct kmirrors *all, const struct klink_conf *c, str
                                      .source_cluster_id = c->cluster_id,
                                      .topics = c->topics,
                                      .groups = c->groups,
+                                     .excluded_topics = c->excluded_topics,
+                                     .excluded_groups = c->excluded_groups,
+                                     .prefix = c->prefix,
+                                     .source_prefix = c->source_prefix,
+                                     .start = c->start,
+                                     .is_archive = c->is_archive,
+                                     .offsets_lag_ms = -1,
                                      .copies_acls = c->copies_acls,
                                      .is_paused = c->is_paused,
                                      .rate = c->rate,
@@ -122,6 +130,7 @@ struct describe_links_response *kmirrors_describe(const struct kmirrors *all, st
                                                   struct arena *mem)
 {
     struct describe_links_response *r = kmsg_make(mem, &kmsg_describe_links_response, 1);
+    r->has_goals = true;
     r->links = arena_alloc(mem, all->meta->entities.links_n * sizeof(*r->links));
     for (const struct slice *name = klinks_list(all->meta, KLINKS_FOLDER, mem); name->p; name++) {
         struct klink_conf c = klink_conf_get(all->meta, *name);
