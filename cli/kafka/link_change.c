@@ -8,6 +8,7 @@
 
 enum {
     SOURCE_MS = 60000, // that the broker may spend on its own requests to the source
+    HURRY_MS = 8000,   // for the check before a failover
     AGREE_MS = 3000
 };
 
@@ -107,7 +108,7 @@ int kshell_link_request(struct kshell *k, enum klink_action action, struct alter
     return read_source(k, q);
 }
 
-static int check(struct kshell *k, const struct kcall *c)
+int kshell_link_judge(struct kshell *k, const struct kcall *c)
 {
     const struct alter_link_response *r = c->response;
     if (!r) {
@@ -138,27 +139,50 @@ struct kto kshell_link_route(const struct kmanage_links *op)
     return has_kafka ? own : kto_controller();
 }
 
-int kshell_link_check_cluster(struct kshell *k, struct kto *to)
+bool kshell_link_has_goals(const struct kmanage_links *op)
+{
+    bool has = true;
+    for (int32_t i = 0; op->calls && i < op->calls->n; i++) {
+        const struct describe_links_response *r = op->calls->v[i]->response;
+        has &= !r || r->has_goals;
+    }
+    return has;
+}
+
+int kshell_link_check_cluster(struct kshell *k, struct kto *to, bool *has_goals)
 {
     struct kmanage_links op = {.name = slice_str(k->args.arg[0])};
     kmanage_links_begin(kshell_task(k, &op.task));
     int code = kshell_wait(k, &op.task);
     *to = kshell_link_route(&op);
+    *has_goals = kshell_link_has_goals(&op);
     ktask_fini(&op.task);
     return code;
+}
+
+int kshell_link_send(struct kshell *k, struct kto to, const struct alter_link_request *q,
+                     const struct kcall **call)
+{
+    struct kcall *c = kshell_send(k, to, KAPI_alter_link, q);
+    int action = q->action & ~KLINK_DRY_RUN;
+    bool asks_source = action != KLINK_PAUSE && action != KLINK_RESUME && action != KLINK_DELETE &&
+                       action != KLINK_FAILOVER;
+    c->retry_ms = k->timeout_ms;
+    c->timeout_ms += asks_source && k->timeout_ms < INT32_MAX - SOURCE_MS ? SOURCE_MS : 0;
+    if (q->action == (KLINK_FAILOVER | KLINK_DRY_RUN) && !kshell_has(k, "dry-run")) {
+        c->retry_ms = c->timeout_ms = HURRY_MS;
+    }
+    *call = c;
+    return kshell_wait(k, c->task);
 }
 
 int kshell_link_alter(struct kshell *k, struct kto to, const struct alter_link_request *q,
                       const struct alter_link_response **r)
 {
-    struct kcall *c = kshell_send(k, to, KAPI_alter_link, q);
-    bool asks_source = q->action == KLINK_CREATE || q->action == KLINK_ALTER ||
-                       q->action == KLINK_PROMOTE || q->action == KLINK_REVERSE;
-    c->retry_ms = k->timeout_ms;
-    c->timeout_ms += asks_source && k->timeout_ms < INT32_MAX - SOURCE_MS ? SOURCE_MS : 0;
-    int code = kshell_wait(k, c->task);
+    const struct kcall *c;
+    int code = kshell_link_send(k, to, q, &c);
     *r = c->response;
-    return code == CLI_OK ? check(k, c) : code;
+    return code == CLI_OK ? kshell_link_judge(k, c) : code;
 }
 
 static void put_texts(struct json *j, const char *key, const struct slice *v, int32_t n)
@@ -215,7 +239,15 @@ static int change(struct kshell *k, enum klink_action action, const char *done, 
     const struct alter_link_response *r = NULL;
     struct kto to = kto_controller();
     int code = kshell_link_request(k, action, &q);
-    code = code == CLI_OK ? kshell_link_check_cluster(k, &to) : code;
+    bool has_goals = true;
+    code = code == CLI_OK ? kshell_link_check_cluster(k, &to, &has_goals) : code;
+    if (code == CLI_OK && !has_goals &&
+        (q.excluded_topics.n || q.excluded_groups.n || q.prefix.n || q.has_start ||
+         q.is_archive > 0)) {
+        code = kshell_refuse(
+            k, "a broker has an earlier release, which knows no exclusions, prefixes, "
+               "starts and archives; complete the upgrade first");
+    }
     code = code == CLI_OK ? kshell_link_alter(k, to, &q, &r) : code;
     if (code != CLI_OK) {
         return code;

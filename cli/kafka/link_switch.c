@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// link promote, failover and reverse. The broker responds when the change has begun, and the
+// link promote, failover, reverse and restore. Each first has the broker list what would be lost.
+// The broker responds when the change has begun, and the
 // cluster completes it by itself. The commands wait until each broker that responds has the new
 // state, because a producer may go to any of them next.
 #include "cli/kafka/link.h"
@@ -15,6 +16,8 @@ struct switching {
     enum kmirror_state goal;
     int64_t wait_ms;
     struct kmanage_links before, after;
+    bool has_goals;
+    const struct alter_link_response *check; // or NULL
 };
 
 // ---- waiting
@@ -194,6 +197,7 @@ static void print_result(const struct switching *s, const char *done)
     bool has_ends = s->request.action == KLINK_FAILOVER;
     if (k->out.json) {
         struct json *j = kshell_link_json(k, s->response);
+        kshell_link_losses_json(j, s->check ? s->check : s->response);
         if (has_ends) {
             json_begin_array(j, "partitions");
             print_ends(s);
@@ -215,15 +219,79 @@ static void print_result(const struct switching *s, const char *done)
 
 // ---- commands
 
-static int confirm_end(struct switching *s)
+static int describe(struct switching *s)
 {
     struct kshell *k = s->k;
+    if (s->request.action == KLINK_REVERSE) {
+        return kshell_link_check_cluster(k, &s->to, &s->has_goals);
+    }
     int code = kshell_link_describe(k, &s->before);
     code = code == CLI_OK ? kshell_link_choose(k, s->before.links) : code;
+    s->to = kshell_link_route(&s->before);
+    s->has_goals = kshell_link_has_goals(&s->before);
+    return code == CLI_OK && !s->before.links->mirrors_n
+               ? kshell_refuse(k, "the link %s has no mirror", k->args.arg[0])
+               : code;
+}
+
+static void print_check(struct switching *s, bool is_result)
+{
+    struct kshell *k = s->k;
+    if (!k->out.json) {
+        kshell_link_print_losses(k, s->check, kshell_has(k, "dry-run"));
+    } else if (is_result) {
+        struct json *j = kshell_link_json(k, s->check);
+        kshell_link_losses_json(j, s->check);
+        json_object_end(j);
+        kshell_json_end(k);
+    }
+}
+
+// Nothing keeps a failover from going on. While a broker has an earlier release, the others check
+// the command when they get it.
+static int check(struct switching *s)
+{
+    struct kshell *k = s->k;
+    bool is_dry = kshell_has(k, "dry-run"), is_failover = s->request.action == KLINK_FAILOVER;
+    struct alter_link_request *q = KSHELL_NEW(k, alter_link_request);
+    const struct kcall *c;
+    *q = s->request;
+    q->action |= KLINK_DRY_RUN;
+    int code = kshell_link_send(k, s->to, q, &c);
+    const struct alter_link_response *r = c->response;
     if (code != CLI_OK) {
         return code;
     }
-    s->to = kshell_link_route(&s->before);
+    bool is_unknown = !s->has_goals && r && r->error_code &&
+                      slice_has_prefix(r->error_message, SLICE_LIT("the action is unknown"));
+    if (is_unknown) {
+        return is_dry || s->request.action == KLINK_RESTORE
+                   ? kshell_refuse(k, "the broker has an earlier release, which cannot do this")
+                   : CLI_OK;
+    }
+    s->check = r;
+    if (is_failover && !is_dry && (!r || r->error_code)) {
+        out_note(&k->out, "warning: it is not known what the mirrors lack");
+        return CLI_OK;
+    }
+    if (!r) {
+        return kshell_link_judge(k, c);
+    }
+    bool refuses = r->loss_count && !is_failover && !kshell_has(k, "accept-losses");
+    print_check(s, is_dry || refuses || r->error_code);
+    if (is_dry || refuses || r->error_code) {
+        code = kshell_link_judge(k, c);
+    }
+    s->request.accepted = is_failover ? 0 : r->digest;
+    return code == CLI_OK && refuses
+               ? kshell_refuse(k,
+                               "nothing was changed; remove these causes, or add --accept-losses")
+               : code;
+}
+
+static int confirm_end(struct switching *s)
+{
+    struct kshell *k = s->k;
     const struct kmanage_link *l = s->before.links;
     struct slice *names = arena_alloc(&k->mem, (size_t)(l->mirrors_n + 1) * sizeof(*names));
     int32_t n = 0;
@@ -235,8 +303,7 @@ static int confirm_end(struct switching *s)
         }
     }
     if (!n) {
-        return l->mirrors_n ? CLI_OK
-                            : kshell_refuse(k, "the link %s has no mirror", k->args.arg[0]);
+        return CLI_OK;
     }
     const char *topics = kshell_names_text(k, "topic", names, n);
     if (s->request.action == KLINK_PROMOTE) {
@@ -247,36 +314,44 @@ static int confirm_end(struct switching *s)
         lag ? arena_fmt(&k->mem, " (at least %s offsets)", kshell_number_text(k, lag)) : "");
 }
 
-static int confirm_reversal(struct switching *s)
+static int confirm_cut(struct switching *s)
 {
+    struct kshell *k = s->k;
     const struct alter_link_request *q = &s->request;
-    int code = kshell_link_check_cluster(s->k, &s->to);
-    if (code != CLI_OK) {
-        return code;
+    const char *topics =
+        q->only_n ? kshell_names_text(k, "topic", q->only, q->only_n) : "the topics of the link";
+    const char *cut = !s->check ? "the records"
+                                : arena_fmt(&k->mem, "the %s offsets",
+                                            kshell_number_text(k, s->check->cut_offsets));
+    return kshell_confirm(k, "Mirror %s from %s, and set aside %s that only this cluster has?",
+                          topics, kshell_text(k, q->from.p ? q->from : s->before.links->is->from),
+                          cut);
+}
+
+static int switch_over(struct switching *s, const char *done)
+{
+    struct kshell *k = s->k;
+    int code = (s->goal == KMIRROR_COPYING ? confirm_cut : confirm_end)(s);
+    code = code == CLI_OK ? kshell_link_alter(k, s->to, &s->request, &s->response) : code;
+    code = code == CLI_OK ? wait_for_brokers(s) : code;
+    if (code == CLI_OK) {
+        print_result(s, done);
+        kshell_link_name_silent(k, &s->after);
+        code = name_late(s);
     }
-    return kshell_confirm(s->k,
-                          "Mirror %s from %s, and set aside the records that only this "
-                          "cluster has?",
-                          q->only_n ? kshell_names_text(s->k, "topic", q->only, q->only_n)
-                                    : "the topics of the link",
-                          kshell_text(s->k, q->from));
+    return code;
 }
 
 static int run(struct kshell *k, enum klink_action action, const char *done)
 {
-    bool reverses = action == KLINK_REVERSE;
+    bool cuts = action == KLINK_REVERSE || action == KLINK_RESTORE;
     struct switching s = {
-        .k = k, .goal = reverses ? KMIRROR_COPYING : KMIRROR_ENDED, .wait_ms = WAIT_MS};
+        .k = k, .goal = cuts ? KMIRROR_COPYING : KMIRROR_ENDED, .wait_ms = WAIT_MS};
     int code = kshell_duration(k, "wait", &s.wait_ms) ? kshell_link_request(k, action, &s.request)
                                                       : CLI_USAGE;
-    code = code == CLI_OK ? (reverses ? confirm_reversal : confirm_end)(&s) : code;
-    code = code == CLI_OK ? kshell_link_alter(k, s.to, &s.request, &s.response) : code;
-    code = code == CLI_OK ? wait_for_brokers(&s) : code;
-    if (code == CLI_OK) {
-        print_result(&s, done);
-        kshell_link_name_silent(k, &s.after);
-        code = name_late(&s);
-    }
+    code = code == CLI_OK ? describe(&s) : code;
+    code = code == CLI_OK ? check(&s) : code;
+    code = code == CLI_OK && !kshell_has(k, "dry-run") ? switch_over(&s, done) : code;
     ktask_fini(&s.before.task);
     ktask_fini(&s.after.task);
     return code;
@@ -295,4 +370,9 @@ int kcmd_link_failover(struct kshell *k)
 int kcmd_link_reverse(struct kshell *k)
 {
     return run(k, KLINK_REVERSE, "mirroring");
+}
+
+int kcmd_link_restore(struct kshell *k)
+{
+    return run(k, KLINK_RESTORE, "mirroring");
 }

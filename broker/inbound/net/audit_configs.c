@@ -200,8 +200,8 @@ void kaudit_alter_link(struct krequest *r, const struct alter_link_request *q)
     static const char *const verbs[] = {
         [KLINK_CREATE] = "creates",   [KLINK_ALTER] = "changes",    [KLINK_PAUSE] = "pauses",
         [KLINK_RESUME] = "resumes",   [KLINK_PROMOTE] = "promotes", [KLINK_FAILOVER] = "fails over",
-        [KLINK_REVERSE] = "reverses", [KLINK_DELETE] = "deletes"};
-    if (q->action < KLINK_CREATE || q->action > KLINK_DELETE) {
+        [KLINK_REVERSE] = "reverses", [KLINK_DELETE] = "deletes",   [KLINK_RESTORE] = "restores"};
+    if (q->action < KLINK_CREATE || q->action > KLINK_RESTORE) { // also a dry run
         return;
     }
     struct klink_conf was = klink_conf_get(kaudit_metadata(r), q->name);
@@ -211,6 +211,13 @@ void kaudit_alter_link(struct krequest *r, const struct alter_link_request *q)
     note_text(r, KLINK_FROM, was.from, q->from);
     note_text(r, KLINK_TOPICS, was.topics, q->topics);
     note_text(r, KLINK_GROUPS, was.groups, q->groups);
+    note_text(r, KLINK_EXCLUDED_TOPICS, was.excluded_topics, q->excluded_topics);
+    note_text(r, KLINK_EXCLUDED_GROUPS, was.excluded_groups, q->excluded_groups);
+    note_text(r, KLINK_PREFIX, was.prefix, q->prefix);
+    note_number(r, KLINK_ARCHIVE, was.entity, was.is_archive, q->is_archive);
+    kaudit_whole(r, NULL,
+                 q->has_start ? KAUDIT_FMT(r, KLINK_START "=%lld", (long long)q->start) : NULL);
+    kaudit_whole(r, NULL, q->accepted ? "with losses" : NULL);
     note_number(r, KLINK_ACLS, was.entity, was.copies_acls, q->copies_acls);
     note_number(r, KLINK_RATE, was.entity, was.rate, q->rate);
     note_number(r, KLINK_REPLICAS, was.entity, was.replicas, q->replicas);

@@ -295,9 +295,11 @@ const struct describe_acls_response *klink_acls_of(struct ktask *t, const struct
     return r;
 }
 
-void klink_copy_acls(struct klink_job *parent)
+struct klink_job *klink_copy_acls(struct klink_job *parent, bool is_last)
 {
+    (void)is_last;
     struct acls *x = klink_job_child(parent, sizeof(*x));
     x->call = klink_list_acls(&x->job);
     ktask_then(&x->job.task, on_described);
+    return &x->job;
 }

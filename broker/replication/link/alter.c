@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/link/alter.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 
-enum { ATTEMPTS = 5, CONFLICT_MS = 100 };
+enum {
+    ATTEMPTS = 5,
+    CONFLICT_MS = 100,
+    OBSTACLE_MAX = 1000,
+    GOALS_BYTES_MAX = 100000 // of one write; the link's znode also has its client and its ACLs
+};
 
 // ---- what actions share
 
@@ -15,7 +23,7 @@ static void on_opened(struct kforeign *f)
     struct kalteration *x = f->owner;
     x->job.source = f->client;
     ktask_release(&x->job.task);
-    if (!f->client) {
+    if (!f->client && x->action != KLINK_FAILOVER) {
         ktask_fail(&x->job.task, KERR_INVALID_CONFIG, "%s", f->why);
     }
 }
@@ -27,108 +35,170 @@ void kalteration_connect(struct kalteration *x, struct slice client, void (*next
     ktask_then(&x->job.task, next);
 }
 
-bool kalteration_names(const struct kalteration *x, struct slice topic)
+// A mirror that has ended is remembered after the deletion of its topic.
+static bool is_remembered(const struct kalteration *x, struct slice name)
 {
-    size_t n = (size_t)x->q->only_n;
-    return !n || bsearch(&topic, x->only, n, sizeof(topic), klinks_compare);
+    struct kmirror m = kmirror_stored(x->job.keeper->meta, name);
+    return m.state == KMIRROR_ENDED && slice_eq(m.link, x->job.name) &&
+           !klink_mirror(&x->job, name).state;
 }
 
 bool kalteration_choose(struct kalteration *x)
 {
     struct ktask *t = &x->job.task;
-    for (int32_t i = 0; i < x->q->only_n; i++) {
-        if (!klink_mirror(&x->job, x->q->only[i]).state) {
+    for (const struct slice *name = x->job.only; name < x->job.only + x->job.only_n; name++) {
+        if (!klink_mirror(&x->job, *name).state &&
+            !(x->action == KLINK_RESUME && is_remembered(x, *name))) {
             ktask_fail(t, KERR_UNKNOWN_TOPIC_OR_PARTITION, "%.*s is no mirror of the link %.*s",
-                       SLICE_ARG(x->q->only[i]), SLICE_ARG(x->job.name));
+                       SLICE_ARG(*name), SLICE_ARG(x->job.name));
             return false;
         }
     }
     x->topics = klinks_list(x->job.keeper->meta, KMIRRORS_FOLDER, &t->mem);
+    x->topics_n = 0;
     for (const struct slice *name = x->topics; name->p; name++) {
-        if (klink_mirror(&x->job, *name).state && kalteration_names(x, *name)) {
+        if (klink_mirror(&x->job, *name).state && klink_concerns(&x->job, *name)) {
             x->topics[x->topics_n++] = *name;
         }
     }
     return true;
 }
 
-static void set_paused(struct kalteration *x, bool is_paused)
+void kalteration_obstruct(struct kalteration *x, const char *fmt, ...)
 {
-    struct kcluster_setting key = {SLICE_LIT(KLINK_PAUSED),
-                                   is_paused ? SLICE_LIT("true") : SLICE_NULL};
-    klink_put_keys(&x->job, klink_conf_of(&x->job).cluster_id, (struct kconfig){&key, 1});
-}
-
-// A link whose mirrors have all ended must not make new ones when its source returns.
-static void pause_if_all_end(struct ktask *t)
-{
-    struct kalteration *x = (struct kalteration *)t;
-    if (!x->q->only_n && klink_conf_of(&x->job).entity) {
-        set_paused(x, true);
+    if (!x->obstacle) {
+        char *text = arena_alloc(&x->job.task.mem, OBSTACLE_MAX);
+        va_list ap;
+        va_start(ap, fmt);
+        vsnprintf(text, OBSTACLE_MAX, fmt, ap);
+        va_end(ap);
+        x->obstacle = text;
     }
 }
 
-// A promotion pauses the link last, because it could not be repeated for a paused link.
-void kalteration_end_mirrors(struct ktask *t)
+// ---- goals
+
+void kalteration_aim(struct kalteration *x, struct slice topic, const struct klink_goal *g)
 {
-    struct kalteration *x = (struct kalteration *)t;
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        if (klink_mirror(&x->job, x->topics[i]).state == KMIRROR_REWINDING) {
-            ktask_fail(t, KERR_INVALID_REQUEST,
-                       "%.*s is still being cut back for the reversal; try again in a moment",
-                       SLICE_ARG(x->topics[i]));
-            return;
-        }
+    struct arena *mem = &x->job.task.mem;
+    mem_grow((void **)&x->goals, &x->goals_cap, x->goals_n + 1, sizeof(*x->goals));
+    x->goals[x->goals_n++] = (struct kcluster_setting){
+        slice_str(arena_fmt(mem, KLINK_GOAL "%.*s", SLICE_ARG(topic))), klink_goal_fmt(g, mem)};
+}
+
+void kalteration_aim_at_named(struct kalteration *x, const struct klink_goal *g)
+{
+    for (int32_t i = 0; x->job.only_n && i < x->topics_n; i++) {
+        kalteration_aim(x, x->topics[i], g);
     }
-    x->is_decided = x->q->action == KLINK_PROMOTE;
-    if (x->q->action == KLINK_PROMOTE) {
-        ktask_then(t, pause_if_all_end);
-    } else {
-        pause_if_all_end(t);
-    }
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, x->topics[i]);
-        struct kmirror m = klink_mirror(&x->job, x->topics[i]);
-        if (m.state && m.state != KMIRROR_ENDING && m.state != KMIRROR_ENDED) {
-            m.state = KMIRROR_ENDING;
-            memcpy(m.id.bytes, own->image->id, sizeof(m.id.bytes));
-            klink_put_mirror(&x->job, x->topics[i], &m);
-        }
+    if (!x->job.only_n) {
+        kalteration_aim(x, SLICE_LIT(KLINK_GOAL_ALL), g);
     }
 }
 
-// ---- actions
+static void store(struct kalteration *x, struct kconfig keys);
 
-static void resume(struct kalteration *x)
-{
-    int32_t n = 0;
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        struct kmirror m = klink_mirror(&x->job, x->topics[i]);
-        if (m.state == KMIRROR_STOPPED || x->is_decided) {
-            x->topics[n++] = x->topics[i];
-        }
-        if (m.state == KMIRROR_STOPPED) {
-            m.state = KMIRROR_COPYING;
-            klink_put_mirror(&x->job, x->topics[i], &m);
-        }
-    }
-    x->topics_n = n;
-    x->is_decided = true;
-    if (!x->q->only_n) {
-        set_paused(x, false);
-    }
-}
-
-static void delete_keys(struct ktask *t)
+static void on_pursued(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
     struct klink_conf conf = klink_conf_of(&x->job);
-    struct kconfig all = klink_conf_below(&conf, "", &t->mem);
-    struct kcluster_setting *keys = arena_alloc(&t->mem, (size_t)all.own_n * sizeof(*keys));
-    for (int32_t i = 0; i < all.own_n; i++) {
-        keys[i] = (struct kcluster_setting){all.own[i].key, SLICE_NULL};
+    if (x->pursuit && x->pursuit->task.failure.code) {
+        ktask_fail(t, x->pursuit->task.failure.code, "%s", x->pursuit->task.failure.text);
+    } else if (x->stored_n < x->goals_n) {
+        store(x, (struct kconfig){0});
+    } else if (x->action == KLINK_DELETE && conf.entity) {
+        ktask_fail(t, KERR_INVALID_UPDATE_VERSION, "the link has got a mirror meanwhile");
     }
-    klink_put_keys(&x->job, conf.cluster_id, (struct kconfig){keys, all.own_n});
+}
+
+static void on_stored(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    x->pursuit = klink_pursue(&x->job);
+    ktask_then(t, on_pursued);
+}
+
+// The goals of thousands of single topics take several writes. A repeated command stores the rest.
+static void store(struct kalteration *x, struct kconfig keys)
+{
+    struct ktask *t = &x->job.task;
+    size_t n = (size_t)keys.own_n, bytes = 0;
+    struct kcluster_setting *v = arena_alloc(&t->mem, (n + x->goals_n + 1) * sizeof(*v));
+    for (size_t i = 0; i < n; i++) {
+        v[i] = keys.own[i];
+    }
+    for (; x->stored_n < x->goals_n && bytes < GOALS_BYTES_MAX; n++) {
+        v[n] = x->goals[x->stored_n++];
+        bytes += v[n].key.n + v[n].value.n;
+    }
+    struct kcluster_setting expected = x->version;
+    v[n++] = x->version = klink_next_version(expected, x->job.keeper->meta->env->wall.ms, &t->mem);
+    klink_put_keys_if(&x->job, expected, (struct kconfig){v, (int32_t)n});
+    ktask_then(t, on_stored);
+}
+
+void kalteration_commit(struct kalteration *x, struct kconfig keys)
+{
+    struct ktask *t = &x->job.task;
+    bool asks =
+        x->action == KLINK_PROMOTE || x->action == KLINK_REVERSE || x->action == KLINK_RESTORE;
+    if (x->obstacle) {
+        ktask_fail(t, KERR_INVALID_REQUEST, "%s", x->obstacle);
+    } else if (t->failure.code || x->is_dry_run) {
+        return;
+    } else if (asks && x->losses.count && klink_losses_digest(&x->losses) != x->q->accepted) {
+        ktask_fail(t, KERR_POLICY_VIOLATION, "%.*s; %s", SLICE_ARG(x->losses.v[0].text),
+                   x->q->accepted ? "the losses have changed since the check, so repeat the command"
+                                  : "--dry-run lists all losses, and --accept-losses accepts them");
+    } else {
+        store(x, keys);
+    }
+}
+
+// ---- the short actions
+
+static void commit_pause(struct kalteration *x)
+{
+    struct kcluster_setting key = {SLICE_LIT(KLINK_PAUSED), SLICE_LIT("true")};
+    kalteration_commit(x, (struct kconfig){&key, 1});
+}
+
+// A routine pause must not bring back a topic that was promoted and deleted. But a link that has
+// only such topics left is meant to begin anew.
+static void resume(struct kalteration *x)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    struct slice *all = klinks_list(meta, KMIRRORS_FOLDER, &x->job.task.mem), ended = SLICE_NULL;
+    struct klink_goal retry = {.aim = KLINK_AIM_RETRY};
+    int32_t open_n = 0, n = 0;
+    for (int32_t i = 0; i < x->topics_n; i++) {
+        struct kmirror m = klink_mirror(&x->job, x->topics[i]);
+        bool has_ended = m.state == KMIRROR_ENDING || m.state == KMIRROR_ENDED;
+        open_n += !has_ended;
+        ended = has_ended ? x->topics[i] : ended;
+        retry.seen_ms = m.since_ms > retry.seen_ms ? m.since_ms : retry.seen_ms;
+    }
+    kalteration_aim_at_named(x, &retry);
+    for (const struct slice *name = all; name->p; name++) {
+        bool forgets = is_remembered(x, *name) && (x->job.only_n || !open_n);
+        if (!klink_concerns(&x->job, *name)) {
+            continue;
+        }
+        if (forgets) {
+            kalteration_aim(x, *name, &(struct klink_goal){.aim = KLINK_AIM_FORGET});
+        }
+        if (forgets || klink_mirror(&x->job, *name).state == KMIRROR_STOPPED) {
+            all[n++] = *name;
+        }
+    }
+    x->topics = all;
+    x->topics_n = n;
+    struct kcluster_setting key = {SLICE_LIT(KLINK_PAUSED), SLICE_NULL};
+    if (ended.p && !open_n) {
+        klink_trouble(&x->job, KLINK_NOT_COPIED, SLICE_ARG(ended));
+        key.value = SLICE_LIT(KLINK_RESUMED);
+    }
+    kalteration_commit(x, (struct kconfig){&key, !x->job.only_n});
 }
 
 // Returns a partition with a replica that may not have cut its log yet, or -1.
@@ -147,58 +217,61 @@ static int32_t find_uncut(const struct kmetadata *meta, struct slice topic, cons
 static void delete_link(struct kalteration *x)
 {
     const struct kmetadata *meta = x->job.keeper->meta;
-    struct ktask *t = &x->job.task;
-    const struct slice *names = klinks_list(meta, KMIRRORS_FOLDER, &t->mem);
-    for (const struct slice *name = names; name->p; name++) {
+    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &x->job.task.mem); name->p;
+         name++) {
         struct kmirror m = klink_mirror(&x->job, *name);
-        if (m.state && m.state != KMIRROR_ENDED) {
-            ktask_fail(t, KERR_INVALID_REQUEST,
-                       "%.*s is still a mirror; first promote the link or fail it over, or pause "
-                       "it and delete its mirrors",
-                       SLICE_ARG(*name));
-            return;
-        }
         int32_t uncut = find_uncut(meta, *name, &m);
-        if (uncut >= 0) {
-            ktask_fail(t, KERR_INVALID_REQUEST,
-                       "a replica of %.*s-%d is not in sync, and needs the link if it has missed "
-                       "the reversal; first start its broker, or move the replica",
-                       SLICE_ARG(*name), uncut);
-            return;
+        if (m.state && m.state != KMIRROR_ENDED) {
+            kalteration_obstruct(x,
+                                 "%.*s is still a mirror; first promote the link or fail it over, "
+                                 "or pause it and delete its mirrors",
+                                 SLICE_ARG(*name));
+        } else if (uncut >= 0) {
+            kalteration_obstruct(
+                x,
+                "a replica of %.*s-%d is not in sync, and needs the link if it has "
+                "missed the reversal; first start its broker, or move the replica",
+                SLICE_ARG(*name), uncut);
         }
     }
-    for (const struct slice *name = names; name->p; name++) {
-        struct kmirror m = kmirror_stored(meta, *name);
-        if (slice_eq(m.link, x->job.name)) {
-            m.state = KMIRROR_NONE;
-            klink_put_mirror(&x->job, *name, &m);
-        }
-    }
-    ktask_then(t, delete_keys);
+    kalteration_aim(x, SLICE_LIT(KLINK_GOAL_ALL), &(struct klink_goal){.aim = KLINK_AIM_DELETE});
+    commit_pause(x);
 }
 
 static void act(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    int8_t action = x->q->action;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    enum klink_action action = x->action;
+    x->version = klink_version_of(&conf, &t->mem);
     if (action == KLINK_CREATE || action == KLINK_REVERSE ||
-        (action == KLINK_ALTER && klink_conf_of(&x->job).entity)) {
+        (action == KLINK_ALTER && conf.entity)) {
         kalteration_define(x);
-    } else if (!klink_conf_of(&x->job).entity) {
+    } else if (!conf.entity && !(action == KLINK_DELETE && x->pursuit)) {
         ktask_fail(t, KERR_RESOURCE_NOT_FOUND, "there is no link %.*s", SLICE_ARG(x->job.name));
     } else if (action == KLINK_PAUSE) {
-        set_paused(x, true);
-    } else if (action == KLINK_DELETE) {
+        commit_pause(x);
+    } else if (action == KLINK_DELETE && conf.entity) {
         delete_link(x);
-    } else if (!x->is_decided && !kalteration_choose(x)) {
+    } else if (!conf.entity || !kalteration_choose(x)) {
         return;
     } else if (action == KLINK_RESUME) {
         resume(x);
     } else if (action == KLINK_PROMOTE) {
         kalteration_promote(x);
+    } else if (action == KLINK_FAILOVER) {
+        kalteration_fail_over(x);
     } else {
-        kalteration_end_mirrors(t);
+        kalteration_restore(x);
     }
+}
+
+// The checks must see what an interrupted command has decided.
+static void complete_earlier_goals(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    x->pursuit = klink_pursue(&x->job);
+    ktask_then(t, act);
 }
 
 // ---- life
@@ -214,24 +287,14 @@ static struct slice *copy_all(struct arena *mem, const struct slice *from, int32
 
 static bool begin_attempt(struct kkeeper *k, struct kalter_link *op);
 
-// The link itself changes the states of its mirrors, too. After a conflict the action begins again
-// with the new metadata, but what it has decided stands. A reversal does not begin again, because
-// it would report its own work as an obstacle.
+// If another command has come between the checks and the write, the action begins again.
 static void on_done(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
     struct kalter_link *op = x->op;
     struct kforeign *foreign = x->foreign;
     bool repeats = t->failure.code == KERR_INVALID_UPDATE_VERSION && op->attempts < ATTEMPTS &&
-                   x->q->action != KLINK_REVERSE && begin_attempt(x->job.keeper, op);
-    if (repeats && x->is_decided) {
-        op->work->is_decided = true;
-        op->work->topics = copy_all(&op->work->job.task.mem, x->topics, x->topics_n);
-        op->work->topics_n = x->topics_n;
-        for (int32_t i = 0; i < x->job.troubles_n; i++) {
-            klink_trouble(&op->work->job, "%.*s", SLICE_ARG(x->job.troubles[i]));
-        }
-    }
+                   begin_attempt(x->job.keeper, op);
     int32_t topics_n = t->failure.code ? 0 : x->topics_n;
     op->response = (struct alter_link_response){
         .error_code = t->failure.code,
@@ -240,6 +303,8 @@ static void on_done(struct ktask *t)
         .topics_n = topics_n,
         .warnings = copy_all(op->mem, x->job.troubles, x->job.troubles_n),
         .warnings_n = x->job.troubles_n};
+    klink_losses_put(&x->losses, op->mem, &op->response);
+    mem_free(x->goals);
     klink_job_free(&(struct klink_job *){&x->job});
     kforeign_release(&foreign);
     if (!repeats) {
@@ -257,12 +322,18 @@ static bool begin_attempt(struct kkeeper *k, struct kalter_link *op)
     }
     x->op = op;
     x->q = q;
-    x->only = copy_all(&x->job.task.mem, q->only, q->only_n);
+    x->action = (enum klink_action)(q->action & ~KLINK_DRY_RUN);
+    x->is_dry_run = q->action & KLINK_DRY_RUN;
+    x->losses.mem = &x->job.task.mem;
+    x->job.losses = x->action >= KLINK_PROMOTE ? &x->losses : NULL;
+    struct slice *only = copy_all(&x->job.task.mem, q->only, q->only_n);
     if (q->only_n) {
-        qsort(x->only, (size_t)q->only_n, sizeof(*x->only), klinks_compare);
+        qsort(only, (size_t)q->only_n, sizeof(*only), klinks_compare);
     }
+    x->job.only = only;
+    x->job.only_n = q->only_n;
     x->job.task.done = on_done;
-    ktask_after(&x->job.task, CONFLICT_MS * (int64_t)op->attempts++, act);
+    ktask_after(&x->job.task, CONFLICT_MS * (int64_t)op->attempts++, complete_earlier_goals);
     return true;
 }
 
@@ -285,7 +356,7 @@ bool kalter_link_begin(struct kkeeper *k, struct kalter_link *op)
         return refuse(op, KERR_INVALID_REQUEST,
                       "the name of a link has 1 to 249 letters, digits, '.', '_' and '-'");
     }
-    if (q->action < KLINK_CREATE || q->action > KLINK_DELETE ||
+    if (q->action < KLINK_CREATE || (q->action & ~KLINK_DRY_RUN) > KLINK_RESTORE ||
         q->only_n > KLIMIT_REQUEST_NEW_TOPICS) {
         return refuse(op, KERR_INVALID_REQUEST, "the action is unknown, or names too many topics");
     }

@@ -2,36 +2,22 @@
 //
 // Creates, changes or reverses a link. It first tries the source, so that a wrong address or a
 // missing right is named at once.
-#include <stdlib.h>
-
 #include "broker/auth/sealed.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/brokers.h"
 #include "broker/replication/link/alter.h"
 
-enum { KEYS_MAX = 16, PATTERN_MAX = 16384, FROM_MAX = 4096 };
+enum { KEYS_MAX = 16, PATTERN_MAX = 16384, FROM_MAX = 4096, ANSWER_MS = 3000 };
 
 struct definition {
+    struct alter_link_request q; // with the defaults, and with what a reversal inherits
+    struct slice source_prefix;  // to store, or null
     struct kcall *listing, *acls, *links;
     struct kcalls *brokers;
     const struct metadata_response *source;
-    struct listed *sorted;       // REVERSE: its topics
-    struct slice topics, groups; // the patterns to store, or null
-    struct kmirror *mirrors;     // REVERSE: one for each of kalteration.topics
 };
 
 // ---- storing
-
-static void put_mirrors(struct ktask *t)
-{
-    struct kalteration *x = (struct kalteration *)t;
-    const struct definition *d = x->state;
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        if (d->mirrors[i].state) {
-            klink_put_mirror(&x->job, x->topics[i], &d->mirrors[i]);
-        }
-    }
-}
 
 static void add_key(struct kconfig *keys, struct kcluster_setting *v, const char *key,
                     struct slice value)
@@ -46,106 +32,75 @@ static struct slice number_or_null(int64_t n, struct arena *mem)
     return n < 0 ? SLICE_NULL : slice_str(arena_fmt(mem, "%lld", (long long)n));
 }
 
-static void store(struct kalteration *x)
+static struct slice truth_or_null(int8_t is)
 {
-    const struct alter_link_request *q = x->q;
+    return is < 0 ? SLICE_NULL : slice_str(is ? "true" : "false");
+}
+
+static struct slice start_or_null(const struct alter_link_request *q, struct arena *mem)
+{
+    return !q->has_start                 ? SLICE_NULL
+           : q->start == KLINK_START_END ? SLICE_LIT("end")
+           : q->start < 0                ? SLICE_LIT("")
+                                         : number_or_null(q->start, mem);
+}
+
+static void store(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
     const struct definition *d = x->state;
-    struct ktask *t = &x->job.task;
+    const struct alter_link_request *q = &d->q;
     struct kcluster_setting *v =
         arena_alloc(&t->mem, (size_t)(KEYS_MAX + q->settings_n) * sizeof(*v));
     struct kconfig keys = {v, 0};
     add_key(&keys, v, KLINK_CLIENT, q->client.p ? x->foreign->stored : SLICE_NULL);
     add_key(&keys, v, KLINK_FROM, q->from);
     add_key(&keys, v, KLINK_CLUSTER_ID, d->source ? d->source->cluster_id : SLICE_NULL);
-    add_key(&keys, v, KLINK_TOPICS, d->topics);
-    add_key(&keys, v, KLINK_GROUPS, d->groups);
-    add_key(&keys, v, KLINK_ACLS,
-            q->copies_acls < 0 ? SLICE_NULL : slice_str(q->copies_acls ? "true" : "false"));
+    add_key(&keys, v, KLINK_TOPICS, q->topics);
+    add_key(&keys, v, KLINK_GROUPS, q->groups);
     add_key(&keys, v, KLINK_EXCLUDED_TOPICS, q->excluded_topics);
     add_key(&keys, v, KLINK_EXCLUDED_GROUPS, q->excluded_groups);
     add_key(&keys, v, KLINK_PREFIX, q->prefix);
-    add_key(&keys, v, KLINK_ARCHIVE,
-            q->is_archive < 0 ? SLICE_NULL : slice_str(q->is_archive ? "true" : "false"));
-    add_key(&keys, v, KLINK_START,
-            !q->has_start                 ? SLICE_NULL
-            : q->start == KLINK_START_END ? SLICE_LIT("end")
-            : q->start < 0                ? SLICE_LIT("")
-                                          : number_or_null(q->start, &t->mem));
+    add_key(&keys, v, KLINK_SOURCE_PREFIX, d->source_prefix);
+    add_key(&keys, v, KLINK_ACLS, truth_or_null(q->copies_acls));
+    add_key(&keys, v, KLINK_ARCHIVE, truth_or_null(q->is_archive));
+    add_key(&keys, v, KLINK_START, start_or_null(q, &t->mem));
     add_key(&keys, v, KLINK_RATE, number_or_null(q->rate, &t->mem));
     add_key(&keys, v, KLINK_REPLICAS, number_or_null(q->replicas, &t->mem));
-    add_key(&keys, v, KLINK_PAUSED, q->action == KLINK_REVERSE ? SLICE_LIT("false") : SLICE_NULL);
+    add_key(&keys, v, KLINK_PAUSED, x->action == KLINK_REVERSE ? SLICE_LIT("false") : SLICE_NULL);
     for (const struct link_setting *s = q->settings; s < q->settings + q->settings_n; s++) {
         const char *key = arena_fmt(&t->mem, KLINK_SETTING "%.*s", SLICE_ARG(s->name));
         v[keys.own_n++] = (struct kcluster_setting){slice_str(key), s->value};
     }
-    klink_put_keys(
-        &x->job, q->action == KLINK_CREATE ? SLICE_NULL : klink_conf_of(&x->job).cluster_id, keys);
-    if (d->mirrors) {
-        ktask_then(t, put_mirrors);
-    }
+    kalteration_commit(x, keys);
+}
+
+static struct slice first_of(struct slice a, struct slice b)
+{
+    return a.p ? a : b;
+}
+
+// What selects and names the topics, once it is stored.
+static struct klink_conf planned_conf(const struct kalteration *x)
+{
+    const struct definition *d = x->state;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    conf.topics = first_of(d->q.topics, conf.topics);
+    conf.groups = first_of(d->q.groups, conf.groups);
+    conf.excluded_topics = first_of(d->q.excluded_topics, conf.excluded_topics);
+    conf.excluded_groups = first_of(d->q.excluded_groups, conf.excluded_groups);
+    conf.prefix = first_of(d->q.prefix, first_of(conf.prefix, SLICE_LIT("")));
+    conf.source_prefix = first_of(d->source_prefix, first_of(conf.source_prefix, SLICE_LIT("")));
+    return conf;
 }
 
 // ---- the reversal
 
-struct listed {
-    struct slice name; // first
-    const struct metadata_response_topic *is;
-};
-
-static struct listed *sort_topics(const struct metadata_response *r, struct arena *mem)
-{
-    struct listed *v = arena_alloc(mem, (size_t)(r->topics_n + 1) * sizeof(*v));
-    for (int32_t i = 0; i < r->topics_n; i++) {
-        v[i] = (struct listed){r->topics[i].name, &r->topics[i]};
-    }
-    qsort(v, (size_t)r->topics_n, sizeof(*v), klinks_compare);
-    return v;
-}
-
-// Returns why the topic cannot follow its former mirror, or NULL. *to stays NONE if it does
-// already.
-static const char *reverse_topic(struct kalteration *x, const struct describe_links_mirror *from,
-                                 struct kmirror *to)
-{
-    const struct kmetadata *meta = x->job.keeper->meta;
-    const struct ktopic *own = ktopics_get(&meta->topics, from->topic);
-    const struct definition *d = x->state;
-    const struct listed *theirs = bsearch(&from->topic, d->sorted, (size_t)d->source->topics_n,
-                                          sizeof(*theirs), klinks_compare);
-    struct kmirror m = kmirror_of(meta, own);
-    if (from->state != KMIRROR_ENDED) {
-        return "it has been neither promoted nor failed over there";
-    }
-    if (!own || own->image->deleting ||
-        memcmp(own->image->id, &from->source_topic_id, sizeof(own->image->id)) != 0) {
-        return "this cluster no longer has the topic that was mirrored";
-    }
-    if (m.state && m.state != KMIRROR_ENDED) {
-        return slice_eq(m.link, x->job.name) ? NULL : "it is a mirror of another link";
-    }
-    if (m.since_ms > from->since_ms) {
-        return "it was promoted here after it was promoted there";
-    }
-    if (!theirs || own->image->partitions_n > theirs->is->partitions_n) {
-        return "the link's user does not see it there, or it has fewer partitions there";
-    }
-    struct arena *mem = &x->job.task.mem;
-    m = kmirror_stored(meta, from->topic);
-    *to = (struct kmirror){.state = KMIRROR_REWINDING,
-                           .since_ms = m.since_ms > from->since_ms ? m.since_ms : from->since_ms,
-                           .link = x->job.name,
-                           .source_id = theirs->is->topic_id,
-                           .ends = kmirror_fmt_ends(from->ends, from->ends_n, mem),
-                           .stamp = arena_copy(mem, m.stamp)};
-    memcpy(to->id.bytes, own->image->id, sizeof(to->id.bytes));
-    return NULL;
-}
-
-static void reverse(struct kalteration *x)
+// Returns the source's link from this cluster, or fails the job.
+static const struct describe_links_link *find_other_link(struct kalteration *x)
 {
     struct ktask *t = &x->job.task;
-    struct definition *d = x->state;
-    const struct describe_links_response *r = d->links->response;
+    const struct describe_links_response *r = ((struct definition *)x->state)->links->response;
     const struct describe_links_link *link = r && r->links_n ? r->links : NULL;
     if (r && r->error_code) {
         ktask_fail(t, r->error_code,
@@ -153,72 +108,94 @@ static void reverse(struct kalteration *x)
     } else if (!link ||
                !slice_eq_str(link->source_cluster_id, x->job.keeper->meta->self.cluster_id)) {
         ktask_fail(t, KERR_RESOURCE_NOT_FOUND,
-                   "the other cluster is not Reeve, or has no link %.*s from this cluster",
-                   SLICE_ARG(x->job.name));
+                   "the other cluster is not Reeve, or has no link %.*s from this cluster%s",
+                   SLICE_ARG(x->job.name),
+                   klink_conf_of(&x->job).entity
+                       ? "; after a drill, `reeve kafka link restore` follows the source again"
+                       : "");
     }
-    if (t->failure.code || !link) {
-        return;
+    return t->failure.code ? NULL : link;
+}
+
+// The way back selects the same. Settings, the start and an archive belong to one site.
+static void inherit(struct kalteration *x, const struct describe_links_link *other)
+{
+    struct definition *d = x->state;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    if (other->copies_acls && d->q.copies_acls < 0 && !conf.copies_acls) {
+        d->q.copies_acls = true;
     }
-    d->topics = d->topics.p || klink_conf_of(&x->job).entity ? d->topics : link->topics;
-    d->groups = x->q->groups.p || klink_conf_of(&x->job).entity ? d->groups : link->groups;
-    d->sorted = sort_topics(d->source, &t->mem);
-    x->topics = arena_alloc(&t->mem, (size_t)link->mirrors_n * sizeof(*x->topics));
-    d->mirrors = arena_zalloc(&t->mem, (size_t)link->mirrors_n * sizeof(*d->mirrors));
-    for (const struct describe_links_mirror *m = link->mirrors; m < link->mirrors + link->mirrors_n;
-         m++) {
-        const char *why =
-            kalteration_names(x, m->topic) ? reverse_topic(x, m, &d->mirrors[x->topics_n]) : NULL;
-        if (why) {
-            klink_trouble(&x->job, "%.*s is not reversed: %s", SLICE_ARG(m->topic), why);
-        } else if (kalteration_names(x, m->topic)) {
-            x->topics[x->topics_n++] = m->topic;
-        }
-    }
-    if (!x->topics_n || x->topics_n < x->q->only_n) {
-        ktask_fail(t, KERR_INVALID_REQUEST, "%.*s",
-                   SLICE_ARG(x->job.troubles_n
-                                 ? x->job.troubles[0]
-                                 : SLICE_LIT("the other cluster's link has no such mirror")));
+    if (!conf.entity) {
+        d->q.topics = first_of(d->q.topics, other->topics);
+        d->q.groups = first_of(x->q->groups, other->groups);
+        d->q.excluded_topics = first_of(d->q.excluded_topics, other->excluded_topics);
+        d->q.excluded_groups = first_of(d->q.excluded_groups, other->excluded_groups);
+        d->q.prefix = other->source_prefix.n ? other->source_prefix : SLICE_NULL;
+        d->source_prefix = other->prefix.n ? other->prefix : SLICE_NULL;
+    } else if (!slice_eq(conf.prefix, other->source_prefix) ||
+               !slice_eq(conf.source_prefix, other->prefix)) {
+        ktask_fail(
+            &x->job.task, KERR_INVALID_REQUEST,
+            "the links of both clusters have different prefixes; delete this cluster's first");
     }
 }
 
 // ---- checks
 
-static void check_topics(struct kalteration *x)
+static void check_topics(struct kalteration *x, const struct klink_conf *conf)
 {
     struct ktask *t = &x->job.task;
-    const struct definition *d = x->state;
-    const struct metadata_response *r = d->source;
-    bool lists = x->q->action != KLINK_REVERSE;
-    struct klink_conf conf = klink_conf_of(&x->job);
+    const struct metadata_response *r = ((struct definition *)x->state)->source;
+    bool lists = x->action != KLINK_REVERSE;
     struct klink_selection selection;
-    conf.topics = d->topics.p ? d->topics : conf.topics;
-    conf.excluded_topics = x->q->excluded_topics.p ? x->q->excluded_topics : conf.excluded_topics;
-    conf.prefix = x->q->prefix.p ? x->q->prefix : conf.prefix;
-    klink_select(&conf, &t->mem, &selection);
-    x->topics = lists ? arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->topics)) : x->topics;
+    klink_select(conf, &t->mem, &selection);
+    x->topics = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->topics));
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
         int32_t lacks = y->topic_authorized_operations < 0 ? 0 : ~y->topic_authorized_operations;
-        if (!klink_wanted_topic(&selection, y, &t->mem).p) {
+        struct slice name = klink_wanted_topic(&selection, y, &t->mem);
+        if (!name.p) {
             continue;
         }
         if (lacks & (1 << KACL_READ | 1 << KACL_DESCRIBE_CONFIGS)) {
             ktask_fail(t, KERR_TOPIC_AUTHORIZATION_FAILED,
                        "no ACL at the source allows the link's user to %s the topic %.*s",
                        lacks & 1 << KACL_READ ? "Read" : "DescribeConfigs of", SLICE_ARG(y->name));
-        } else if (lists && ktopics_get(&x->job.keeper->meta->topics, y->name) &&
-                   !klink_mirror(&x->job, y->name).state) {
+        } else if (lists && ktopics_get(&x->job.keeper->meta->topics, name) &&
+                   !klink_mirror(&x->job, name).state) {
             klink_trouble(&x->job,
                           "%.*s is not mirrored, because this cluster has a topic of that name",
-                          SLICE_ARG(y->name));
+                          SLICE_ARG(name));
         } else if (lists) {
-            x->topics[x->topics_n++] = y->name;
+            x->topics[x->topics_n++] = name;
         }
     }
-    if (!x->topics_n && !x->job.troubles_n) {
+    if (lists && !x->topics_n && !x->job.troubles_n) {
         klink_trouble(
             &x->job,
             "the pattern matches no topic that the source allows the link's user to Describe");
+    }
+}
+
+// Earlier releases would ignore these keys.
+static bool needs_goals(const struct definition *d)
+{
+    const struct alter_link_request *q = &d->q;
+    return q->excluded_topics.n || q->excluded_groups.n || q->prefix.n || d->source_prefix.n ||
+           q->is_archive > 0 || (q->has_start && q->start != KLINK_START_FIRST);
+}
+
+static void check_release(struct kalteration *x, int32_t broker)
+{
+    if (needs_goals(x->state)) {
+        ktask_fail(&x->job.task, KERR_UNSUPPORTED_VERSION,
+                   "broker %d has an earlier release, which knows no exclusions, prefixes, starts "
+                   "and archives; complete the upgrade first",
+                   broker);
+    } else if (x->action == KLINK_REVERSE) {
+        klink_loss(&x->job, klink_loss_in(KLINK_LOSS_UNKNOWN, SLICE_NULL, broker, -1),
+                   "broker %d has an earlier release, which deletes the records that the source no "
+                   "longer has",
+                   broker);
     }
 }
 
@@ -229,7 +206,10 @@ static void check_brokers(struct kalteration *x, const struct kcalls *all)
     for (int32_t i = 0; i < all->n; i++) {
         const struct describe_links_response *r = all->v[i]->response;
         const struct kcluster_broker *b = kbrokers_find(x->job.keeper->meta, all->v[i]->node);
-        if (!r && b && !b->health.verdict) {
+        bool is_new = !klink_conf_of(&x->job).entity;
+        if (r && !r->error_code && !r->has_goals) {
+            check_release(x, all->v[i]->node);
+        } else if (!r && b && !b->health.verdict && (is_new || needs_goals(x->state))) {
             ktask_fail(
                 &x->job.task, all->v[i]->failure.code,
                 "each broker of this cluster must be a release of Reeve that has links, but %s",
@@ -253,19 +233,44 @@ static void on_tried(struct ktask *t)
         ktask_fail(t, KERR_INVALID_REQUEST,
                    "the source has no cluster id, or that of this cluster");
     }
+    const struct describe_links_link *other = d->links ? find_other_link(x) : NULL;
+    if (other) {
+        inherit(x, other);
+    }
     if (d->brokers) {
         check_brokers(x, d->brokers);
     }
     if (d->acls) {
         klink_acls_of(t, d->acls);
     }
-    if (d->links) {
-        reverse(x);
+    struct klink_conf conf = planned_conf(x);
+    check_topics(x, &conf);
+    if (t->failure.code) {
+        return;
     }
-    check_topics(x);
-    if (!t->failure.code) {
-        store(x);
+    if (other) {
+        kalteration_reverse(x, &conf, other, d->source, store);
+    } else {
+        klink_find_unmirrored(&x->job, d->source, &conf);
+        ktask_then(t, store);
     }
+}
+
+static void on_brokers(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    check_brokers(x, ((struct definition *)x->state)->brokers);
+    store(t);
+}
+
+static void ask_brokers(struct kalteration *x)
+{
+    struct definition *d = x->state;
+    struct describe_links_request *q = KTASK_NEW(&x->job.task, describe_links_request);
+    q->name = x->job.name;
+    d->brokers = ktask_send_to_all(&x->job.task, KAPI_describe_links, q);
+    d->brokers->like.timeout_ms =
+        klink_conf_of(&x->job).entity ? ANSWER_MS : x->job.task.timeout_ms;
 }
 
 static void try_source(struct ktask *t)
@@ -276,18 +281,18 @@ static void try_source(struct ktask *t)
         ktask_fail(t, KERR_INVALID_CONFIG, "the link has a secret, and %s", x->foreign->exposure);
         return;
     }
-    struct describe_links_request *links = KTASK_NEW(t, describe_links_request);
-    links->name = x->job.name;
     d->listing = klink_list_topics(&x->job, true);
     if (x->q->copies_acls > 0 || (x->q->copies_acls < 0 && klink_conf_of(&x->job).copies_acls)) {
         d->acls = klink_list_acls(&x->job);
     }
-    if (x->q->action == KLINK_REVERSE) {
+    if (x->action == KLINK_REVERSE) {
+        struct describe_links_request *links = KTASK_NEW(t, describe_links_request);
+        *links = (struct describe_links_request){.name = x->job.name, .with_acls = true};
         d->links = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_links, links);
         d->links->retry_ms = 0;
     }
-    if (!klink_conf_of(&x->job).entity) {
-        d->brokers = ktask_send_to_all(t, KAPI_describe_links, links);
+    if (!klink_conf_of(&x->job).entity || x->action == KLINK_REVERSE || needs_goals(d)) {
+        ask_brokers(x);
     }
     ktask_then(t, on_tried);
 }
@@ -311,9 +316,9 @@ static void check_request(struct kalteration *x)
     for (const struct slice *name = klinks_list(meta, KLINKS_FOLDER, &t->mem); name->p; name++) {
         links_n++;
     }
-    if (exists && q->action == KLINK_CREATE) {
+    if (exists && x->action == KLINK_CREATE) {
         ktask_fail(t, KERR_DUPLICATE_RESOURCE, "there is a link %.*s already", SLICE_ARG(q->name));
-    } else if (!exists && (!q->client.p || (!q->topics.p && q->action == KLINK_CREATE))) {
+    } else if (!exists && (!q->client.p || (!q->topics.p && x->action == KLINK_CREATE))) {
         ktask_fail(t, KERR_INVALID_REQUEST, "a new link needs a source and a pattern of topics");
     } else if (!exists && links_n >= KLIMIT_LINKS) {
         ktask_fail(t, KERR_POLICY_VIOLATION, "a cluster has at most %d links", KLIMIT_LINKS);
@@ -325,6 +330,14 @@ static void check_request(struct kalteration *x)
         ktask_fail(t, KERR_INVALID_REQUEST,
                    "the settings of a link's client must not be encrypted");
     }
+    if (q->prefix.n && (x->action != KLINK_CREATE || !ktopic_name_is_valid(q->prefix) ||
+                        slice_has_prefix(q->prefix, SLICE_LIT("__")))) {
+        ktask_fail(t, KERR_INVALID_REQUEST,
+                   "only a new link takes a prefix, which has letters, digits, '.', '_' and '-', "
+                   "and does not begin with two underscores");
+    }
+    check_pattern(t, "excluded topics", q->excluded_topics);
+    check_pattern(t, "excluded groups", q->excluded_groups);
     check_pattern(t, "topics", q->topics);
     check_pattern(t, "groups", q->groups);
     struct buf why = {0};
@@ -342,15 +355,20 @@ void kalteration_define(struct kalteration *x)
     const struct alter_link_request *q = x->q;
     struct klink_conf conf = klink_conf_of(&x->job);
     struct definition *d = x->state = arena_zalloc(&x->job.task.mem, sizeof(*d));
-    d->topics = q->topics;
-    d->groups = q->groups.p || conf.entity ? q->groups : SLICE_LIT(".*");
+    d->q = *q;
+    d->q.prefix = q->prefix.n ? q->prefix : SLICE_NULL;
+    d->q.groups = q->groups.p || conf.entity ? q->groups : SLICE_LIT(".*");
     check_request(x);
     if (x->job.task.failure.code) {
         return;
     }
-    if (q->action == KLINK_ALTER && !q->client.p && !q->topics.p && q->copies_acls <= 0) {
-        store(x); // so a link can be throttled while its source is away
-    } else {
+    // A link can be throttled, or become an archive, while its source is away.
+    if (x->action != KLINK_ALTER || q->client.p || q->topics.p || q->copies_acls > 0) {
         kalteration_connect(x, q->client.p ? q->client : conf.client, try_source);
+    } else if (needs_goals(d)) {
+        ask_brokers(x);
+        ktask_then(&x->job.task, on_brokers);
+    } else {
+        store(&x->job.task);
     }
 }

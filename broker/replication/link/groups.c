@@ -363,12 +363,12 @@ static void on_listed(struct ktask *t)
     ktask_then(t, sort_marks);
 }
 
-struct klink_job *klink_copy_groups(struct klink_job *parent, bool is_last)
+struct klink_job *klink_copy_groups(struct klink_job *parent, enum klink_groups_task task)
 {
     struct groups *x = klink_job_child(parent, sizeof(*x));
     struct ktask *t = &x->job.task;
-    x->is_last = is_last;
-    if (rewinds(x) || klink_conf_of(&x->job).groups.n) {
+    x->is_last = task == KLINK_GROUPS_LAST;
+    if (task != KLINK_GROUPS_PREVIEW && (rewinds(x) || klink_conf_of(&x->job).groups.n)) {
         x->lists = ktask_send_to_all(klink_at_source(&x->job, t), KAPI_list_groups,
                                      KTASK_NEW(t, list_groups_request));
         ktask_then(t, on_listed);

@@ -130,7 +130,32 @@ const struct metadata_response *klink_topics_of(struct klink_job *j, const struc
                    SLICE_ARG(r->cluster_id), SLICE_ARG(conf.cluster_id));
         return NULL;
     }
+    j->root->listed = r;
     return r;
+}
+
+struct klink_listed_topic {
+    struct slice name; // first
+    const struct metadata_response_topic *is;
+};
+
+struct klink_listed klink_sort_topics(const struct metadata_response *r, struct arena *mem)
+{
+    struct klink_listed all = {arena_alloc(mem, (size_t)(r->topics_n + 1) * sizeof(*all.v)), 0};
+    for (int32_t i = 0; i < r->topics_n; i++) {
+        if (r->topics[i].name.p) {
+            all.v[all.n++] = (struct klink_listed_topic){r->topics[i].name, &r->topics[i]};
+        }
+    }
+    qsort(all.v, all.n, sizeof(*all.v), klinks_compare);
+    return all;
+}
+
+const struct metadata_response_topic *klink_find_topic(struct klink_listed all, struct slice name)
+{
+    const struct klink_listed_topic *found =
+        name.p ? bsearch(&name, all.v, all.n, sizeof(*all.v), klinks_compare) : NULL;
+    return found ? found->is : NULL;
 }
 
 // ---- the metadata
@@ -182,8 +207,29 @@ void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirr
     send_change(j, change)->is_needed = false;
 }
 
-struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
-                                   struct kconfig keys)
+// A link of an earlier release has no serial number.
+struct kcluster_setting klink_version_of(const struct klink_conf *conf, struct arena *mem)
+{
+    struct slice serial = arena_copy(mem, kentity_value(conf->entity, KLINK_SERIAL));
+    return serial.p ? (struct kcluster_setting){SLICE_LIT(KLINK_SERIAL), serial}
+                    : (struct kcluster_setting){SLICE_LIT(KLINK_CLUSTER_ID),
+                                                arena_copy(mem, conf->cluster_id)};
+}
+
+struct kcluster_setting klink_next_version(struct kcluster_setting version, int64_t now_ms,
+                                           struct arena *mem)
+{
+    int64_t last;
+    if (slice_eq_str(version.key, KLINK_SERIAL) && ksetting_read_rate(version.value, &last) &&
+        last >= now_ms && last < INT64_MAX) {
+        now_ms = last + 1;
+    }
+    return (struct kcluster_setting){SLICE_LIT(KLINK_SERIAL),
+                                     slice_str(arena_fmt(mem, "%lld", (long long)now_ms))};
+}
+
+struct klink_write *klink_put_keys_if(struct klink_job *j, struct kcluster_setting expected,
+                                      struct kconfig keys)
 {
     const char *path = arena_fmt(&j->task.mem, KLINKS_FOLDER "%.*s", SLICE_ARG(j->name));
     struct kcluster_change *c =
@@ -195,9 +241,15 @@ struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
     }
     c->topic.settings = all;
     c->topic.settings_n = keys.own_n;
-    c->expected =
-        (struct kcluster_setting){SLICE_LIT(KLINK_CLUSTER_ID), arena_copy(&c->mem, cluster_id)};
+    c->expected = (struct kcluster_setting){expected.key, arena_copy(&c->mem, expected.value)};
     return send_change(j, c);
+}
+
+struct klink_write *klink_put_keys(struct klink_job *j, struct slice cluster_id,
+                                   struct kconfig keys)
+{
+    return klink_put_keys_if(j, (struct kcluster_setting){SLICE_LIT(KLINK_CLUSTER_ID), cluster_id},
+                             keys);
 }
 
 struct kmirror klink_mirror(const struct klink_job *j, struct slice topic)

@@ -26,6 +26,8 @@ struct kkept {
     struct routine copying, settling;
     struct klink_marks marks;
     struct klink_turns turns;
+    struct klink_losses losses, known; // of the round that runs, and of the last complete one
+    struct arena losses_mem, known_mem;
 };
 
 static struct kloop *loop_of(const struct kkeeper *k)
@@ -91,23 +93,59 @@ static void end(struct routine *r)
 static void settle(void *routine)
 {
     struct routine *r = routine;
-    if (begin(r, SETTLE_MS) && !klink_settle(r->job)) {
-        r->pause_ms = -1;
+    if (begin(r, SETTLE_MS)) {
+        bool has_goals = klink_pursue(r->job);
+        r->pause_ms = klink_settle(r->job) || has_goals ? r->pause_ms : -1;
     }
 }
 
 // ---- copying
 
+static void keep_losses(struct ktask *t)
+{
+    struct kkept *x = ((struct routine *)t->owner)->of;
+    arena_fini(&x->known_mem);
+    x->known_mem = x->losses_mem;
+    x->losses_mem = (struct arena){0};
+    x->known = x->losses;
+    x->known.mem = &x->known_mem;
+}
+
+// Whoever has resumed such a link may believe that it protects the topics again.
+static void note_idleness(struct klink_job *j, const struct klink_conf *conf)
+{
+    struct slice ended = SLICE_NULL;
+    if (!slice_eq_str(kentity_value(conf->entity, KLINK_PAUSED), KLINK_RESUMED)) {
+        return;
+    }
+    for (const struct slice *name = klinks_list(j->keeper->meta, KMIRRORS_FOLDER, &j->task.mem);
+         name->p; name++) {
+        enum kmirror_state state = klink_mirror(j, *name).state;
+        if (state && state != KMIRROR_ENDED) {
+            return;
+        }
+        ended = state ? *name : ended;
+    }
+    if (ended.p) {
+        klink_trouble(j, KLINK_NOT_COPIED, SLICE_ARG(ended));
+    }
+}
+
 static void after_topics(struct ktask *t)
 {
     struct routine *r = t->owner;
-    if (r->topics->task.failure.code) { // the address may lead to another cluster
+    struct klink_conf conf = klink_conf_of(r->job);
+    // The address may lead to another cluster.
+    if (r->topics->task.failure.code || !conf.entity) {
         return;
     }
-    klink_copy_groups(r->job, false);
-    if (klink_conf_of(r->job).copies_acls) {
-        klink_copy_acls(r->job);
+    note_idleness(r->job, &conf);
+    klink_find_unmirrored(r->job, r->job->listed, &conf);
+    klink_copy_groups(r->job, KLINK_GROUPS_FOLLOW);
+    if (conf.copies_acls) {
+        klink_copy_acls(r->job, false);
     }
+    ktask_then(t, keep_losses);
 }
 
 static void on_opened(struct kforeign *f)
@@ -132,6 +170,9 @@ static void copy(void *routine)
         x->foreign = kforeign_open(x->keeper->mirrors->foreigns, x->client, on_opened, x);
         x->foreign->link = x->name;
     } else if (x->foreign->client && begin(r, x->keeper->meta->set->link_sync_ms)) {
+        arena_fini(&x->losses_mem);
+        x->losses = (struct klink_losses){.mem = &x->losses_mem};
+        r->job->losses = &x->losses;
         r->job->source = x->foreign->client;
         r->topics = klink_copy_topics(r->job, &x->turns);
         ktask_then(&r->job->task, after_topics);
@@ -155,6 +196,12 @@ struct klink_marks *kkeeper_marks(const struct kkeeper *k, struct slice link)
     return x ? &x->marks : NULL;
 }
 
+const struct klink_losses *kkeeper_losses(const struct kkeeper *k, struct slice link)
+{
+    const struct kkept *x = find(k, link);
+    return x ? &x->known : NULL;
+}
+
 static void stop_copying(struct kkept *x)
 {
     end(&x->copying);
@@ -169,6 +216,8 @@ static void free_kept(struct kkept *x)
     ktext_drop(&x->name);
     mem_free(x->marks.v);
     klink_forget_troubled(&x->turns);
+    arena_fini(&x->losses_mem);
+    arena_fini(&x->known_mem);
     LIST_REMOVE(x, link);
     mem_free(x);
 }

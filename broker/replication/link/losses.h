@@ -17,10 +17,16 @@ struct klink_losses {
     uint64_t sum;
 };
 
-// The fields of a loss that concerns no single partition, and has no count.
+// These two make a loss without its text.
+static inline struct link_loss klink_loss_in(enum klink_loss_kind kind, struct slice name,
+                                             int32_t partition, int64_t count)
+{
+    return (struct link_loss){(int8_t)kind, name, partition, count, SLICE_NULL};
+}
+
 static inline struct link_loss klink_loss_of(enum klink_loss_kind kind, struct slice name)
 {
-    return (struct link_loss){.kind = (int8_t)kind, .name = name, .partition = -1, .count = -1};
+    return klink_loss_in(kind, name, -1, -1);
 }
 
 void klink_losses_add(struct klink_losses *all, struct link_loss loss); // copies the texts

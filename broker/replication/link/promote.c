@@ -1,41 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The planned switch. It ends the mirrors only if the source has no open transaction, and its ends
+// The checks before mirrors end. A promotion needs a source without open transactions, whose ends
 // are the same before and after these steps: a pause, the wait for the mirrors, and a last copy of
-// the groups' offsets. A client's rights do not suffice to stop the source's producers.
+// the groups' offsets and the ACLs. A client's rights do not suffice to stop the source's producers.
+// A failover needs nothing, and only its dry run looks at the source.
 #include "broker/replication/link/alter.h"
+#include "broker/replication/link/survey.h"
 
-enum { STILL_MS = 2000, POLL_MS = 100, CATCH_UP_MS = 10000 };
-
-struct promotion {
-    struct kcall *listing, *ends, *stable, *again;
-    struct list_offsets_request latest, committed;
-    int32_t copying; // how many of the mirrors have not begun to end
-    struct ktask poll;
-    struct kcall *ours;
-    struct mono began;
-    struct klink_job *groups;
+enum {
+    POLL_MS = 100,
+    CATCH_UP_MS = 10000,
+    HURRY_MS = 1500 // for each request of a failover
 };
 
-// Two responses to the same request, and the first partition in which they differ.
+struct ending {
+    struct klink_survey *survey;
+    struct kcall *ends, *stable, *again, *ours;
+    struct ktask poll;
+    struct mono began;
+    struct klink_job *groups, *acls;
+};
+
+// The first partition in which two responses differ.
 struct difference {
     struct slice topic; // null: there is none
-    const struct list_offsets_response_partition *a, *b;
+    int32_t partition;
+    long long a, b;
 };
 
-static struct difference compare(struct ktask *t, const struct kcall *a, const struct kcall *b)
+static struct difference compare(struct kalteration *x, const struct kcall *a,
+                                 const struct kcall *b)
 {
-    const struct list_offsets_response *x = a->response, *y = b->response;
-    for (int32_t i = 0; i < x->topics_n; i++) {
-        for (int32_t k = 0; k < x->topics[i].partitions_n; k++) {
-            struct difference d = {x->topics[i].name, &x->topics[i].partitions[k],
-                                   &y->topics[i].partitions[k]};
-            int16_t error = d.a->error_code ? d.a->error_code : d.b->error_code;
-            if (error) {
-                ktask_fail(t, error, "the end of %.*s-%d is not known: %s", SLICE_ARG(d.topic),
-                           d.a->partition_index, kerr_name(error));
-            }
-            if (error || d.a->offset != d.b->offset) {
+    const struct list_offsets_request *all = &((struct ending *)x->state)->survey->partitions.own;
+    struct ktask *t = &x->job.task;
+    for (int32_t i = 0; i < all->topics_n; i++) {
+        for (int32_t k = 0; k < all->topics[i].partitions_n && !t->failure.code; k++) {
+            struct difference d = {all->topics[i].name, k, klink_offset_in(t, a, i, k),
+                                   klink_offset_in(t, b, i, k)};
+            if (d.a != d.b) {
                 return d;
             }
         }
@@ -43,60 +45,117 @@ static struct difference compare(struct ktask *t, const struct kcall *a, const s
     return (struct difference){0};
 }
 
-static struct kcall *ask_source(struct kalteration *x, const struct list_offsets_request *q)
+static struct kcall *ask_source(struct kalteration *x, bool is_committed)
 {
-    return ktask_send_to_leaders(klink_at_source(&x->job, &x->job.task), KAPI_list_offsets, q);
+    struct ktask *t = &x->job.task;
+    struct ending *p = x->state;
+    struct list_offsets_request *q =
+        klink_partitions_at(&p->survey->partitions.at_source, t, PLOG_LATEST);
+    q->isolation_level = (int8_t)is_committed;
+    return ktask_send_to_leaders(klink_at_source(&x->job, t), KAPI_list_offsets, q);
 }
 
-static bool stands_still(struct kalteration *x)
+static void ask_mirrors(struct kalteration *x)
 {
-    struct promotion *p = x->state;
-    struct difference d = compare(&x->job.task, p->ends, p->again);
-    if (d.topic.p) {
-        ktask_fail(&x->job.task, KERR_INVALID_REQUEST,
-                   "producers still write to %.*s-%d at the source, whose end has moved from %lld "
-                   "to %lld; stop them first",
-                   SLICE_ARG(d.topic), d.a->partition_index, (long long)d.a->offset,
-                   (long long)d.b->offset);
+    struct ending *p = x->state;
+    ktask_fini(&p->poll);
+    ktask_init_child(&p->poll, &x->job.task);
+    p->ours = ktask_send_to_leaders(
+        &p->poll, KAPI_list_offsets,
+        klink_partitions_at(&p->survey->partitions.own, &p->poll, PLOG_LATEST));
+}
+
+static void copy_the_rest(struct kalteration *x)
+{
+    struct ending *p = x->state;
+    p->groups = klink_copy_groups(&x->job, KLINK_GROUPS_LAST);
+    p->acls = klink_conf_of(&x->job).copies_acls ? klink_copy_acls(&x->job, true) : NULL;
+}
+
+static void check_part(struct kalteration *x, const struct klink_job *part, const char *what)
+{
+    if (part && (part->task.failure.code || part->lacks_some)) {
+        klink_loss(&x->job, klink_loss_of(KLINK_LOSS_UNKNOWN, slice_str(what)),
+                   "not all %s have been copied%s%s", what, part->task.failure.code ? ": " : "",
+                   part->task.failure.code ? part->task.failure.text : "");
     }
-    return !d.topic.p;
 }
 
-// Returns how many of the mirrors have not begun to end. It fails the job if one does not copy.
-static int32_t count_copying(struct kalteration *x)
+static void check_the_rest(struct kalteration *x)
+{
+    struct ending *p = x->state;
+    check_part(x, p->groups, "offsets of groups");
+    check_part(x, p->acls, "ACLs");
+}
+
+// A link whose mirrors have all ended must not make new ones when its source returns.
+static void end_mirrors(struct kalteration *x)
+{
+    struct kcluster_setting pause = {SLICE_LIT(KLINK_PAUSED), SLICE_LIT("true")};
+    for (int32_t i = 0; i < x->topics_n; i++) {
+        if (klink_mirror(&x->job, x->topics[i]).state == KMIRROR_REWINDING) {
+            kalteration_obstruct(
+                x, "%.*s is still being cut back for the reversal; try again in a moment",
+                SLICE_ARG(x->topics[i]));
+        }
+    }
+    kalteration_aim_at_named(x, &(struct klink_goal){.aim = KLINK_AIM_END});
+    kalteration_commit(x, (struct kconfig){&pause, !x->q->only_n});
+}
+
+// ---- the promotion
+
+static void check_stillness(struct kalteration *x)
+{
+    struct ending *p = x->state;
+    struct difference d = compare(x, p->ends, p->again);
+    if (d.topic.p) {
+        kalteration_obstruct(x,
+                             "producers still write to %.*s-%d at the source, whose end has moved "
+                             "from %lld to %lld; stop them first",
+                             SLICE_ARG(d.topic), d.partition, d.a, d.b);
+    }
+}
+
+// Returns how many of the mirrors copy.
+static int32_t check_states(struct kalteration *x)
 {
     int32_t n = 0;
     for (int32_t i = 0; i < x->topics_n; i++) {
         enum kmirror_state state = klink_mirror(&x->job, x->topics[i]).state;
         n += state == KMIRROR_COPYING;
         if (state != KMIRROR_COPYING && state != KMIRROR_ENDING && state != KMIRROR_ENDED) {
-            ktask_fail(
-                &x->job.task, KERR_INVALID_REQUEST,
-                "the mirror %.*s is %s; `reeve kafka link failover` makes it writable as it is",
+            kalteration_obstruct(
+                x, "the mirror %.*s is %s; `reeve kafka link failover` makes it writable as it is",
                 SLICE_ARG(x->topics[i]), kmirror_state_name(state));
         }
     }
     return n;
 }
 
-static void on_last_ends(struct ktask *t)
+// A mirror that was made or has got partitions meanwhile was not compared.
+static void check_coverage(struct kalteration *x)
 {
-    struct kalteration *x = (struct kalteration *)t;
-    count_copying(x); // one may have stopped meanwhile
-    if (stands_still(x) && !t->failure.code) {
-        kalteration_end_mirrors(t);
+    const struct list_offsets_request *all = &((struct ending *)x->state)->survey->partitions.own;
+    x->topics_n = 0;
+    if (kalteration_choose(x) && check_states(x) != all->topics_n) {
+        kalteration_obstruct(x, "the mirrors have changed during the check; repeat the command");
     }
 }
 
-static void on_groups(struct ktask *t)
+static void on_last_ends(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct promotion *p = x->state;
-    if (p->groups->task.failure.code || p->groups->lacks_some) {
-        ktask_fail(t, KERR_INVALID_REQUEST, "not all offsets of groups have been copied");
-        return;
-    }
-    p->again = ask_source(x, &p->latest);
+    check_coverage(x);
+    check_stillness(x);
+    end_mirrors(x);
+}
+
+static void on_copied(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    check_the_rest(x);
+    ((struct ending *)x->state)->again = ask_source(x, false);
     ktask_then(t, on_last_ends);
 }
 
@@ -105,40 +164,41 @@ static void poll_mirrors(struct ktask *t);
 static void on_our_ends(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct promotion *p = x->state;
-    struct difference d = compare(t, p->ends, p->ours);
-    if (!d.topic.p) {
-        p->groups = klink_copy_groups(&x->job, true);
-        ktask_then(t, on_groups);
-    } else if (mono_diff_ms(x->job.keeper->meta->env->now, p->began) < CATCH_UP_MS) {
+    struct ending *p = x->state;
+    struct difference d = compare(x, p->ends, p->ours);
+    if (d.topic.p && !x->obstacle &&
+        mono_diff_ms(x->job.keeper->meta->env->now, p->began) < CATCH_UP_MS) {
         ktask_after(t, POLL_MS, poll_mirrors);
-    } else {
-        ktask_fail(t, KERR_INVALID_REQUEST,
-                   "%.*s-%d ends at %lld at the source, and at %lld here; try again when the link "
-                   "has no lag",
-                   SLICE_ARG(d.topic), d.a->partition_index, (long long)d.a->offset,
-                   (long long)d.b->offset);
+        return;
+    }
+    if (d.topic.p) {
+        kalteration_obstruct(x,
+                             "%.*s-%d ends at %lld at the source, and at %lld here; try again when "
+                             "the link has no lag",
+                             SLICE_ARG(d.topic), d.partition, d.a, d.b);
+    }
+    if (!t->failure.code) {
+        copy_the_rest(x);
+        ktask_then(t, on_copied);
     }
 }
 
 static void poll_mirrors(struct ktask *t)
 {
-    struct promotion *p = ((struct kalteration *)t)->state;
-    ktask_fini(&p->poll);
-    ktask_init_child(&p->poll, t);
-    p->ours = ktask_send_to_leaders(&p->poll, KAPI_list_offsets, &p->latest);
+    ask_mirrors((struct kalteration *)t);
     ktask_then(t, on_our_ends);
 }
 
 static void on_second_ends(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct promotion *p = x->state;
-    struct difference d = stands_still(x) ? compare(t, p->ends, p->stable) : (struct difference){0};
+    struct ending *p = x->state;
+    check_stillness(x);
+    struct difference d = compare(x, p->ends, p->stable);
     if (d.topic.p) {
-        ktask_fail(t, KERR_INVALID_REQUEST,
-                   "%.*s-%d has an open transaction at the source, from offset %lld on",
-                   SLICE_ARG(d.topic), d.a->partition_index, (long long)d.b->offset);
+        kalteration_obstruct(x,
+                             "%.*s-%d has an open transaction at the source, from offset %lld on",
+                             SLICE_ARG(d.topic), d.partition, d.b);
     }
     p->began = x->job.keeper->meta->env->now;
     ktask_then(t, poll_mirrors);
@@ -147,98 +207,137 @@ static void on_second_ends(struct ktask *t)
 static void ask_again(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct promotion *p = x->state;
-    p->again = ask_source(x, &p->latest);
-    p->stable = ask_source(x, &p->committed);
+    struct ending *p = x->state;
+    p->again = ask_source(x, false);
+    p->stable = ask_source(x, true);
     ktask_then(t, on_second_ends);
 }
 
 static void pause_after_ends(struct ktask *t)
 {
-    ktask_after(t, STILL_MS, ask_again);
+    ktask_after(t, KALTERATION_STILL_MS, ask_again);
 }
 
-static void add_topic(struct kalteration *x, const struct metadata_response_topic *theirs)
-{
-    struct ktask *t = &x->job.task;
-    struct promotion *p = x->state;
-    const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, theirs->name);
-    struct kmirror m = klink_mirror(&x->job, theirs->name);
-    if (own->image->partitions_n != theirs->partitions_n ||
-        (!ktopic_id_is_null(&m.source_id) &&
-         memcmp(&m.source_id, &theirs->topic_id, sizeof(m.source_id)) != 0)) {
-        ktask_fail(t, KERR_INVALID_REQUEST, "%.*s has another id or other partitions at the source",
-                   SLICE_ARG(theirs->name));
-        return;
-    }
-    struct list_offsets_request_topic *to = &p->latest.topics[p->latest.topics_n++];
-    to->name = theirs->name;
-    to->partitions = KTASK_ARRAY(t, list_offsets_request_partition, theirs->partitions_n);
-    for (; to->partitions_n < theirs->partitions_n; to->partitions_n++) {
-        to->partitions[to->partitions_n].partition_index = to->partitions_n;
-        to->partitions[to->partitions_n].timestamp = PLOG_LATEST;
-    }
-}
-
-static void on_listed(struct ktask *t)
+// If all mirrors were promoted one by one, the source may be given up already.
+static void on_surveyed(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    struct promotion *p = x->state;
-    const struct kmetadata *meta = x->job.keeper->meta;
-    const struct metadata_response *r = klink_topics_of(&x->job, p->listing);
-    struct klink_conf conf = klink_conf_of(&x->job);
-    struct klink_selection selection;
-    if (!r) {
-        return;
+    struct ending *p = x->state;
+    const struct kfailure *f = &p->survey->job.task.failure;
+    bool has_work = check_states(x) > 0;
+    if (p->survey->obstacle) {
+        kalteration_obstruct(x, "%s", p->survey->obstacle);
     }
-    klink_select(&conf, &t->mem, &selection);
-    p->latest = (struct list_offsets_request){
-        .replica_id = -1,
-        .timeout_ms = t->timeout_ms,
-        .topics = KTASK_ARRAY(t, list_offsets_request_topic, r->topics_n)};
-    for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
-        if (y->name.p && klink_mirror(&x->job, y->name).state == KMIRROR_COPYING &&
-            kalteration_names(x, y->name)) {
-            add_topic(x, y);
-        } else if (!x->q->only_n && klink_wanted_topic(&selection, y, &t->mem).p &&
-                   !ktopics_get(&meta->topics, y->name)) {
-            ktask_fail(t, KERR_INVALID_REQUEST, "the source's topic %.*s has no mirror yet",
-                       SLICE_ARG(y->name));
-        }
-    }
-    if (p->latest.topics_n != p->copying) {
-        ktask_fail(t, KERR_INVALID_REQUEST,
-                   "the source lacks the topic of a mirror; see `reeve kafka link status`");
-    }
-    if (!t->failure.code) {
-        p->committed = p->latest;
-        p->committed.isolation_level = 1;
-        p->ends = ask_source(x, &p->latest);
+    if (has_work && f->code) {
+        ktask_fail(t, f->code, "%s", f->text);
+    } else if (has_work) {
+        p->ends = ask_source(x, false);
         ktask_then(t, pause_after_ends);
+    } else {
+        if (f->code) {
+            klink_trouble(&x->job, "the source's topics are not known: %s", f->text);
+        }
+        end_mirrors(x);
     }
 }
 
-static void list_topics(struct ktask *t)
+static void survey_for_promotion(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    ((struct promotion *)x->state)->listing = klink_list_topics(&x->job, false);
-    ktask_then(t, on_listed);
+    ((struct ending *)x->state)->survey = klink_survey(&x->job, t->timeout_ms);
+    ktask_then(t, on_surveyed);
 }
 
 void kalteration_promote(struct kalteration *x)
 {
-    struct ktask *t = &x->job.task;
     struct klink_conf conf = klink_conf_of(&x->job);
-    struct promotion *p = x->state = arena_zalloc(&t->mem, sizeof(*p));
-    p->copying = count_copying(x);
-    if (t->failure.code) {
+    x->state = arena_zalloc(&x->job.task.mem, sizeof(struct ending));
+    int32_t copying = check_states(x);
+    if (conf.is_paused && copying) {
+        kalteration_obstruct(x, "the link is paused; resume it first");
+    }
+    if (conf.is_paused || (!copying && (x->q->only_n || x->obstacle))) {
+        end_mirrors(x);
+    } else {
+        kalteration_connect(x, conf.client, survey_for_promotion);
+    }
+}
+
+// ---- the failover
+
+static void note_lags(struct kalteration *x)
+{
+    struct ending *p = x->state;
+    const struct list_offsets_response *theirs = p->ends->response, *ours = p->ours->response;
+    for (int32_t i = 0; i < ours->topics_n; i++) {
+        struct slice name = ours->topics[i].name;
+        for (int32_t k = 0; k < ours->topics[i].partitions_n; k++) {
+            const struct list_offsets_response_partition *a = &ours->topics[i].partitions[k],
+                                                         *b = &theirs->topics[i].partitions[k];
+            if (a->error_code || b->error_code) {
+                klink_loss(&x->job, klink_loss_in(KLINK_LOSS_UNKNOWN, name, k, -1),
+                           "the end of %.*s-%d is not known: %s", SLICE_ARG(name), k,
+                           kerr_name(a->error_code ? a->error_code : b->error_code));
+            } else if (a->offset >= 0 && a->offset < b->offset) {
+                klink_loss(&x->job, klink_loss_in(KLINK_LOSS_GAP, name, k, b->offset - a->offset),
+                           "%.*s-%d lacks the last %lld offsets of the source", SLICE_ARG(name), k,
+                           (long long)(b->offset - a->offset));
+            }
+        }
+    }
+}
+
+static void on_compared(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    note_lags(x);
+    check_the_rest(x);
+    end_mirrors(x);
+}
+
+// Without the source, what the link has last known stands in.
+static void on_hurried_survey(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    struct ending *p = x->state;
+    const struct kfailure *f = &p->survey->job.task.failure;
+    if (!f->code) {
+        p->ends = ask_source(x, false);
+        ask_mirrors(x);
+        if (!klink_conf_of(&x->job).is_paused) {
+            copy_the_rest(x);
+        } else {
+            klink_loss(&x->job, klink_loss_of(KLINK_LOSS_UNKNOWN, SLICE_NULL),
+                       "the offsets of groups have not followed since the link was paused");
+        }
+        ktask_then(t, on_compared);
         return;
     }
-    if (!p->copying || x->is_decided) {
-        kalteration_end_mirrors(t);
-    } else if (conf.is_paused) {
-        ktask_fail(t, KERR_INVALID_REQUEST, "the link is paused; resume it first");
+    klink_loss(&x->job, klink_loss_of(KLINK_LOSS_UNKNOWN, SLICE_NULL),
+               "the source may have later records and offsets, but cannot be asked: %s", f->text);
+    const struct klink_losses *known = kkeeper_losses(x->job.keeper, x->job.name);
+    for (int32_t i = 0; known && !p->survey->search && i < known->n; i++) {
+        if (known->v[i].kind != KLINK_LOSS_TOPIC || !x->q->only_n) {
+            klink_losses_add(&x->losses, known->v[i]);
+        }
+    }
+    end_mirrors(x);
+}
+
+static void survey_for_failover(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    t->timeout_ms = HURRY_MS;
+    ((struct ending *)x->state)->survey = klink_survey(&x->job, HURRY_MS);
+    ktask_then(t, on_hurried_survey);
+}
+
+void kalteration_fail_over(struct kalteration *x)
+{
+    if (x->is_dry_run) {
+        x->state = arena_zalloc(&x->job.task.mem, sizeof(struct ending));
+        kalteration_connect(x, klink_conf_of(&x->job).client, survey_for_failover);
     } else {
-        kalteration_connect(x, conf.client, list_topics);
+        end_mirrors(x);
     }
 }

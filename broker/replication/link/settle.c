@@ -143,7 +143,7 @@ static void on_described(struct ktask *t)
         if (m.state == KMIRROR_ENDING) {
             end_mirror(x, &x->v[i], m);
         } else if (m.state == KMIRROR_REWINDING && !x->groups) {
-            x->groups = klink_copy_groups(&x->job, false);
+            x->groups = klink_copy_groups(&x->job, KLINK_GROUPS_REWIND);
             ktask_then(t, on_groups);
         }
     }

@@ -65,8 +65,8 @@ def test_a_link_is_made_changed_and_promoted(source, target, shell, name):
     assert "add --yes" in shell.fails(USAGE, "link", "promote", name)
     assert shell.ok("link", "promote", name, "--yes") == f"promoted topic {name}\n"
     link.wait(lambda: status(shell, name)["state"] == "ended", "the link has ended")
-    shell.ok("link", "resume", name)  # an interrupted promotion leaves the same state
-    assert status(shell, name)["state"] == "ok"
+    assert b"link restore" in shell.run("link", "resume", name).stderr
+    link.wait(lambda: status(shell, name)["state"] == "failing", "it says that nothing is copied")
     shell.ok("link", "promote", name, "--yes")
     link.wait(lambda: status(shell, name)["state"] == "ended", "the link has ended again")
     shell.ok("produce", name, input="own\n")
@@ -91,7 +91,9 @@ def test_a_failover_is_reversed(source, target, shell, link, name):
 
     old, back = kshell.Shell(source.addresses), linked.Link(source, name, target)
     reverse = ("link", "reverse", name, "--from", target.addresses)
-    assert "add --yes" in old.fails(USAGE, *reverse)
+    assert "offsets 5 to 7" in old.fails(NO, *reverse, "--yes")
+    reverse += ("--accept-losses",)
+    assert re.search("set aside the 3 offsets.*add --yes", old.fails(USAGE, *reverse), re.DOTALL)
     assert old.ok(*reverse, "--yes") == f"mirroring topic {name}\n"
     assert back.mirror(name)["state"] == linked.COPYING
     back.wait_copied(name)

@@ -227,6 +227,7 @@ def test_the_source_has_deleted_all(source, target, link, name, retention, copie
     log.fill(1)
     link.ask(RESUME)
     link.wait_copied(name)
+    assert [x["count"] for x in link.accept(PROMOTE).get("losses", ())] == [6] * bool(copied)
     assert link.end(PROMOTE) == {name: [10]}
     assert [at for at, _ in mirror.read()] == [0, 1, 2] * (start == 0) + [9]
 

@@ -18,7 +18,8 @@ import timeouts
 from cluster import Cluster, small_topics
 from tiered import EARLIEST, LATEST, Log
 
-CREATE, ALTER, PAUSE, RESUME, PROMOTE, FAILOVER, REVERSE, DELETE = range(8)
+CREATE, ALTER, PAUSE, RESUME, PROMOTE, FAILOVER, REVERSE, DELETE, RESTORE = range(9)
+DRY_RUN = 64
 CREATING, COPYING, STOPPED, ENDING, ENDED, REWINDING = range(1, 7)
 TRANSACTIONAL = 0x10
 ONE, THREE = ("broker,controller",), ("broker,controller",) * 3
@@ -142,6 +143,11 @@ class Link:
         assert not response["error_code"], f"{response}\n{self.target.logs()}"
         return response
 
+    def accept(self, action, *only, **fields):
+        """Asks for the action, whatever it loses."""
+        digest = self.send(action + DRY_RUN, *only, **fields).get("digest", 0)
+        return self.ask(action, *only, accepted=digest, **fields)
+
     def refusal(self, action, *only, **fields):
         """The message of a request that must fail."""
         response = self.send(action, *only, **fields)
@@ -159,7 +165,7 @@ class Link:
         return self
 
     def reverse(self, source, *only):
-        self.ask(REVERSE, *only, **self.fields_for(source))
+        self.accept(REVERSE, *only, **self.fields_for(source))
         return self
 
     # ---- what it says

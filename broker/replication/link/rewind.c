@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The checks before topics are cut back to follow a source. A reversal cuts the old source to where
+// its mirrors have ended. A restoration cuts those mirrors themselves, as after a drill.
+//
+// The logs must stand still. Their ends go into the goal, so a leader cuts nothing that the command
+// has not counted.
+#include "broker/replication/fetch/fetch_session.h"
+#include "broker/replication/link/alter.h"
+#include "broker/replication/link/survey.h"
+#include "broker/replication/replica/search.h"
+
+struct rewinding {
+    struct klink_partitions partitions;
+    struct klink_goal *goals; // one for each topic of those
+    struct klink_cut *cuts;   // the same
+    struct kcall *listing, *ends, *again, *starts, *local_starts, *source_starts;
+    struct klink_job *groups;
+    void (*next)(struct ktask *t);
+};
+
+static struct rewinding *new_rewinding(struct kalteration *x, int32_t topics_max)
+{
+    struct ktask *t = &x->job.task;
+    struct rewinding *r = x->rewinding = arena_zalloc(&t->mem, sizeof(*r));
+    klink_partitions_init(&r->partitions, t, topics_max);
+    r->goals = arena_zalloc(&t->mem, (size_t)(topics_max + 1) * sizeof(*r->goals));
+    r->cuts = arena_zalloc(&t->mem, (size_t)(topics_max + 1) * sizeof(*r->cuts));
+    x->topics = arena_alloc(&t->mem, (size_t)(topics_max + 1) * sizeof(*x->topics));
+    x->topics_n = 0;
+    return r;
+}
+
+// A partition that was added after the end has no record of the source.
+static void add_topic(struct kalteration *x, const struct ktopic *own, struct slice at_source,
+                      struct klink_goal g)
+{
+    struct ktask *t = &x->job.task;
+    struct rewinding *r = x->rewinding;
+    int32_t at = r->partitions.own.topics_n, n = own->image->partitions_n, known_n;
+    const int64_t *known = kmirror_read_offsets(g.ends, &t->mem, &known_n);
+    int64_t *ends = arena_zalloc(&t->mem, (size_t)n * sizeof(*ends));
+    memcpy(ends, known, (size_t)(known_n < n ? known_n : n) * sizeof(*ends));
+    klink_partitions_add(&r->partitions, t, own->image->name, at_source, n);
+    g.aim = KLINK_AIM_FOLLOW;
+    g.ends = kmirror_fmt_ends(ends, n, &t->mem);
+    memcpy(g.id.bytes, own->image->id, sizeof(g.id.bytes));
+    r->goals[at] = g;
+    r->cuts[at] = (struct klink_cut){r->partitions.own.topics[at].name, ends, n};
+}
+
+static void leave_out(struct kalteration *x, struct slice name, const char *verb, const char *why)
+{
+    const char *text =
+        arena_fmt(&x->job.task.mem, "%.*s is not %s: %s", SLICE_ARG(name), verb, why);
+    klink_trouble(&x->job, "%s", text);
+    klink_loss(&x->job, klink_loss_of(KLINK_LOSS_TOPIC, name), "%s", text);
+}
+
+static bool has_topics(struct kalteration *x, const char *otherwise)
+{
+    if (!x->topics_n || x->topics_n < x->q->only_n) {
+        ktask_fail(&x->job.task, KERR_INVALID_REQUEST, "%.*s",
+                   SLICE_ARG(x->job.troubles_n ? x->job.troubles[0] : slice_str(otherwise)));
+    }
+    return !x->job.task.failure.code;
+}
+
+// ---- what is cut
+
+// See rewind_log() in mirror/prepare.c.
+static int64_t find_kept_end(struct kalteration *x, int32_t topic, int32_t partition, int64_t end)
+{
+    struct ktask *t = &x->job.task;
+    const struct rewinding *r = x->rewinding;
+    const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, r->cuts[topic].topic);
+    int64_t cut = r->cuts[topic].ends[partition];
+    int64_t start = klink_offset_in(t, r->starts, topic, partition);
+    bool is_compacted = own && own->conf.cleanup & KCLEANUP_COMPACT;
+    bool is_emptied =
+        is_compacted ? end != cut
+                     : cut < end && cut < klink_offset_in(t, r->local_starts, topic, partition);
+    return is_emptied || cut < start ? start : cut < end ? cut : end;
+}
+
+static void note_partition(struct kalteration *x, int32_t topic, int32_t partition, int64_t end)
+{
+    const struct rewinding *r = x->rewinding;
+    struct slice name = r->cuts[topic].topic;
+    int64_t cut = r->cuts[topic].ends[partition], kept = find_kept_end(x, topic, partition, end);
+    int64_t resumed =
+        r->source_starts ? klink_offset_in(&x->job.task, r->source_starts, topic, partition) : 0;
+    if (cut < end) {
+        klink_loss(
+            &x->job, klink_loss_in(KLINK_LOSS_CUT, name, partition, end - cut),
+            "the offsets %lld to %lld of %.*s-%d are only in this cluster, and are set aside%s",
+            (long long)cut, (long long)end - 1, SLICE_ARG(name), partition,
+            kept < cut ? "; so are the earlier ones, which are copied again" : "");
+    }
+    if (kept < resumed) {
+        klink_loss(&x->job, klink_loss_in(KLINK_LOSS_GAP, name, partition, resumed - kept),
+                   "%.*s-%d will lack the offsets %lld to %lld, which the source has deleted",
+                   SLICE_ARG(name), partition, (long long)kept, (long long)resumed - 1);
+    }
+}
+
+// A repeated command leaves a topic alone whose cut was accepted.
+static void check_topic(struct kalteration *x, int32_t topic)
+{
+    struct ktask *t = &x->job.task;
+    struct rewinding *r = x->rewinding;
+    const struct klink_cut *c = &r->cuts[topic];
+    struct kmirror m = klink_mirror(&x->job, c->topic);
+    int32_t accepted_n;
+    const int64_t *accepted = kmirror_read_offsets(m.limits, &t->mem, &accepted_n);
+    int64_t *ends = arena_alloc(&t->mem, (size_t)c->n * sizeof(*ends));
+    bool is_accepted = m.state && m.state != KMIRROR_ENDED;
+    for (int32_t k = 0; k < c->n; k++) {
+        int64_t before = klink_offset_in(t, r->ends, topic, k);
+        ends[k] = klink_offset_in(t, r->again, topic, k);
+        is_accepted &= k >= accepted_n || ends[k] <= accepted[k] || ends[k] <= c->ends[k];
+        if (ends[k] > before && (!m.state || m.state == KMIRROR_ENDED)) {
+            kalteration_obstruct(x,
+                                 "producers still write to %.*s-%d in this cluster, whose end has "
+                                 "moved from %lld to %lld; stop them first",
+                                 SLICE_ARG(c->topic), k, (long long)before, (long long)ends[k]);
+        }
+    }
+    for (int32_t k = 0; k < c->n && !is_accepted && !t->failure.code; k++) {
+        note_partition(x, topic, k, ends[k]);
+    }
+    if (!is_accepted && !t->failure.code) {
+        r->goals[topic].limits = kmirror_fmt_ends(ends, c->n, &t->mem);
+        kalteration_aim(x, c->topic, &r->goals[topic]);
+    }
+}
+
+static void on_second_ends(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    struct rewinding *r = x->rewinding;
+    for (int32_t i = 0; i < r->partitions.own.topics_n; i++) {
+        check_topic(x, i);
+    }
+    if (r->groups->task.failure.code || r->groups->lacks_some) {
+        klink_loss(&x->job, klink_loss_of(KLINK_LOSS_UNKNOWN, SLICE_NULL),
+                   "not all groups of this cluster are known, so some may move back to the cut");
+    }
+    ktask_then(t, r->next);
+}
+
+// The ends of the logs may be above their high watermarks.
+static struct kcall *ask_own(struct kalteration *x, int64_t timestamp)
+{
+    struct ktask *t = &x->job.task;
+    struct list_offsets_request *q =
+        klink_partitions_at(&x->rewinding->partitions.own, t, timestamp);
+    q->replica_id = timestamp == PLOG_LATEST ? KREPLICA_DEBUGGING : q->replica_id;
+    return ktask_send_to_leaders(t, KAPI_list_offsets, q);
+}
+
+static void ask_again(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    x->rewinding->again = ask_own(x, PLOG_LATEST);
+    ktask_then(t, on_second_ends);
+}
+
+static void pause_after_ends(struct ktask *t)
+{
+    ktask_after(t, KALTERATION_STILL_MS, ask_again);
+}
+
+static void check_cuts(struct kalteration *x, void (*next)(struct ktask *t))
+{
+    struct ktask *t = &x->job.task;
+    struct rewinding *r = x->rewinding;
+    r->next = next;
+    if (!r->partitions.own.topics_n) {
+        ktask_then(t, next);
+        return;
+    }
+    r->ends = ask_own(x, PLOG_LATEST);
+    r->starts = ask_own(x, PLOG_EARLIEST);
+    r->local_starts = ask_own(x, KSEARCH_LOCAL_START);
+    if (x->job.source) {
+        r->source_starts =
+            ktask_send_to_leaders(klink_at_source(&x->job, t), KAPI_list_offsets,
+                                  klink_partitions_at(&r->partitions.at_source, t, PLOG_EARLIEST));
+    }
+    x->job.cuts = r->cuts;
+    x->job.cuts_n = r->partitions.own.topics_n;
+    r->groups = klink_copy_groups(&x->job, KLINK_GROUPS_PREVIEW);
+    ktask_then(t, pause_after_ends);
+}
+
+// ---- the reversal
+
+// Returns why the topic cannot follow its former mirror, or NULL.
+static const char *reverse_topic(struct kalteration *x, struct slice name,
+                                 const struct describe_links_mirror *from,
+                                 const struct metadata_response_topic *theirs)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    const struct ktopic *own = ktopics_get(&meta->topics, name);
+    struct kmirror m = kmirror_of(meta, own);
+    if (from->state != KMIRROR_ENDED) {
+        return "it has been neither promoted nor failed over there";
+    }
+    if (!own || own->image->deleting ||
+        memcmp(own->image->id, &from->source_topic_id, sizeof(own->image->id)) != 0) {
+        return "this cluster no longer has the topic that was mirrored";
+    }
+    if (m.state && m.state != KMIRROR_ENDED && !slice_eq(m.link, x->job.name)) {
+        return "it is a mirror of another link";
+    }
+    if (m.state == KMIRROR_ENDING || (m.state == KMIRROR_ENDED && m.since_ms > from->since_ms)) {
+        return "it was promoted here after it was promoted there";
+    }
+    if (m.state && m.state != KMIRROR_ENDED && m.state != KMIRROR_REWINDING) {
+        return NULL;
+    }
+    if (!theirs || own->image->partitions_n > theirs->partitions_n) {
+        return "the link's user does not see it there, or it has fewer partitions there";
+    }
+    int64_t since_ms = kmirror_stored(meta, name).since_ms;
+    add_topic(
+        x, own, from->topic,
+        (struct klink_goal){.seen_ms = since_ms > from->since_ms ? since_ms : from->since_ms,
+                            .source_id = theirs->topic_id,
+                            .is_own = true,
+                            .ends = kmirror_fmt_ends(from->ends, from->ends_n, &x->job.task.mem)});
+    return NULL;
+}
+
+void kalteration_reverse(struct kalteration *x, const struct klink_conf *conf,
+                         const struct describe_links_link *other,
+                         const struct metadata_response *source, void (*next)(struct ktask *t))
+{
+    struct arena *mem = &x->job.task.mem;
+    struct klink_listed listed = klink_sort_topics(source, mem);
+    new_rewinding(x, other->mirrors_n);
+    for (int32_t i = 0; i < other->mirrors_n; i++) {
+        const struct describe_links_mirror *m = &other->mirrors[i];
+        struct slice name = klink_own_name(conf, m->topic, mem);
+        if (!name.p || !klink_concerns(&x->job, name)) {
+            continue;
+        }
+        const char *why = reverse_topic(x, name, m, klink_find_topic(listed, m->topic));
+        if (why) {
+            leave_out(x, name, "reversed", why);
+        } else {
+            x->topics[x->topics_n++] = name;
+        }
+    }
+    if (has_topics(x, "the other cluster's link has no such mirror")) {
+        check_cuts(x, next);
+    }
+}
+
+// ---- the restoration
+
+// Returns why the mirror cannot follow its source again, or NULL. `listed` is NULL if the source
+// was not asked.
+static const char *restore_topic(struct kalteration *x, struct slice name,
+                                 const struct klink_listed *listed)
+{
+    struct klink_conf conf = klink_conf_of(&x->job);
+    const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, name);
+    struct kmirror m = klink_mirror(&x->job, name);
+    struct slice at_source = klink_source_name(&conf, name, &x->job.task.mem);
+    const struct metadata_response_topic *theirs =
+        listed ? klink_find_topic(*listed, at_source) : NULL;
+    if (!m.state || m.state == KMIRROR_ENDING) {
+        return m.state ? "its promotion or failover is not complete" : "it is being deleted";
+    }
+    if (m.state != KMIRROR_ENDED && m.state != KMIRROR_REWINDING) {
+        return NULL;
+    }
+    if (listed &&
+        (!theirs || (!ktopic_id_is_null(&m.source_id) &&
+                     memcmp(&m.source_id, &theirs->topic_id, sizeof(m.source_id)) != 0))) {
+        return "the source no longer has the topic that was mirrored";
+    }
+    if (theirs && own->image->partitions_n > theirs->partitions_n) {
+        return "it has more partitions than its source";
+    }
+    add_topic(
+        x, own, at_source,
+        (struct klink_goal){
+            .seen_ms = m.since_ms, .source_id = m.source_id, .is_own = m.is_own, .ends = m.ends});
+    return NULL;
+}
+
+static void commit_restoration(struct ktask *t)
+{
+    struct kcluster_setting resume = {SLICE_LIT(KLINK_PAUSED), SLICE_NULL};
+    kalteration_commit((struct kalteration *)t, (struct kconfig){&resume, 1});
+}
+
+static void restore(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    const struct metadata_response *source = x->state ? klink_topics_of(&x->job, x->state) : NULL;
+    const struct slice *names = x->topics;
+    int32_t n = x->topics_n;
+    if (t->failure.code) {
+        return;
+    }
+    struct klink_listed listed =
+        source ? klink_sort_topics(source, &t->mem) : (struct klink_listed){0};
+    new_rewinding(x, n);
+    for (int32_t i = 0; i < n; i++) {
+        const char *why = restore_topic(x, names[i], source ? &listed : NULL);
+        if (why) {
+            leave_out(x, names[i], "restored", why);
+        } else {
+            x->topics[x->topics_n++] = names[i];
+        }
+    }
+    if (has_topics(x, "the link has no mirror")) {
+        check_cuts(x, commit_restoration);
+    }
+}
+
+static void list_topics(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    x->state = klink_list_topics(&x->job, false);
+    ktask_then(t, restore);
+}
+
+// A cut that has begun can be completed without the source.
+void kalteration_restore(struct kalteration *x)
+{
+    bool needs_source = false;
+    for (int32_t i = 0; i < x->topics_n; i++) {
+        needs_source |= klink_mirror(&x->job, x->topics[i]).state == KMIRROR_ENDED;
+    }
+    if (needs_source) {
+        kalteration_connect(x, klink_conf_of(&x->job).client, list_topics);
+    } else {
+        ktask_then(&x->job.task, restore);
+    }
+}
