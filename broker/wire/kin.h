@@ -151,6 +151,7 @@ static inline void kout_varlong(struct buf *b, int64_t v)
 
 static inline void kout_str(struct buf *b, struct slice s)
 {
+    must(s.n <= INT16_MAX);
     kout_i16(b, s.p ? (int16_t)s.n : -1);
     buf_put_slice(b, s);
 }

@@ -490,6 +490,7 @@ struct writer {
     bool flexible;
     size_t max; // of b; arrays end early beyond it
     size_t **gaps;
+    const char **too_long; // gets the name of the first field whose string does not fit
 };
 
 typedef void write_fn(const struct writer *w, const struct kmsg_struct *type, const void *msg);
@@ -507,8 +508,7 @@ static void write_length(const struct writer *w, int64_t n, bool is_short)
     }
 }
 
-// A znode or an error message may hold a longer string. It is cut between two characters.
-static struct slice cut(struct slice s)
+struct slice kmsg_shorten(struct slice s)
 {
     size_t n = KLIMIT_STRING_BYTES;
     if (s.n <= n) {
@@ -551,7 +551,10 @@ FOLDED void write_one(const struct writer *w, const struct kmsg_field *f, const 
     case KMSG_RECORDS: {
         struct slice s = *(const struct slice *)from;
         bool null = !s.p && s.n == 0 && may_be_null(f, w->version);
-        s = f->kind == KMSG_STR ? cut(s) : s;
+        if (f->kind == KMSG_STR && __builtin_expect(s.n > KLIMIT_STRING_BYTES, 0)) {
+            *w->too_long = *w->too_long ? *w->too_long : f->name;
+            s = kmsg_shorten(s);
+        }
         write_length(w, null ? -1 : (int64_t)s.n, f->kind == KMSG_STR);
         if (s.n && !s.p) {
             *(*w->gaps)++ = w->b->n;
@@ -622,8 +625,8 @@ static void write_tags(const struct writer *w, const struct kmsg_struct *type, c
     struct buf value = {0};
     for (size_t i = 0; i < n; i++) {
         buf_clear(&value);
-        write_field(&(struct writer){&value, w->version, true, SIZE_MAX, NULL}, set[i], msg,
-                    write_struct);
+        write_field(&(struct writer){&value, w->version, true, SIZE_MAX, NULL, w->too_long}, set[i],
+                    msg, write_struct);
         kout_varuint(w->b, (uint64_t)set[i]->tag);
         kout_varuint(w->b, value.n);
         buf_put_slice(w->b, buf_slice(&value));
@@ -673,23 +676,49 @@ static void write_struct(const struct writer *w, const struct kmsg_struct *type,
     }
 #include "broker/wire/compiled.def"
 
+// Returns the name of the first field whose string does not fit, or NULL.
+static const char *write_message(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
+                                 size_t *gaps)
+{
+    const char *too_long = NULL;
+    struct writer w = {b, form.version, form.flexible, max, &gaps, &too_long};
+    COMPILED(write, form.type)(&w, form.type, msg);
+    return too_long;
+}
+
+bool kmsg_try_encode(struct buf *b, struct kmsg_form form, const void *msg)
+{
+    size_t at = b->n;
+    bool fits = !write_message(b, form, msg, SIZE_MAX, NULL);
+    b->n = fits ? b->n : at;
+    return fits;
+}
+
+const char *kmsg_find_long(struct kmsg_form form, const void *msg)
+{
+    struct buf b = {0};
+    const char *too_long = write_message(&b, form, msg, SIZE_MAX, NULL);
+    buf_fini(&b);
+    return too_long;
+}
+
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg)
 {
-    kmsg_encode_with_gaps(b, form, msg, SIZE_MAX, NULL);
+    write_message(b, form, msg, SIZE_MAX, NULL);
 }
 
 bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                            size_t *gaps)
 {
-    COMPILED(write, form.type)(&(struct writer){b, form.version, form.flexible, max, &gaps},
-                               form.type, msg);
+    write_message(b, form, msg, max, gaps);
     return b->n <= max;
 }
 
 bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                           const struct kmsg_field *f)
 {
-    write_elements(&(struct writer){b, form.version, form.flexible, max, NULL}, f,
+    const char *too_long = NULL;
+    write_elements(&(struct writer){b, form.version, form.flexible, max, NULL, &too_long}, f,
                    kmsg_array(msg, f), write_struct);
     return b->n <= max;
 }

@@ -149,15 +149,21 @@ enum kmsg_excess {
 enum kmsg_excess kmsg_decode_within(struct kin *in, struct kmsg_form form,
                                     struct kmsg_allowance *left, struct arena *a, void *msg);
 
-// A string that is longer than the protocol allows is cut.
+// Returns false, and leaves b as it was, if a string is longer than the protocol allows.
+must_check bool kmsg_try_encode(struct buf *b, struct kmsg_form form, const void *msg);
+// The name of the first field with such a string, or NULL.
+const char *kmsg_find_long(struct kmsg_form form, const void *msg);
+// For a message whose strings are known to fit, for example because they were decoded.
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg);
+// The start of a text for people that may quote long input. It fits any field, and ends between two
+// characters.
+struct slice kmsg_shorten(struct slice text);
 // The same for a message with parts that are not in memory: slices or arrays with n > 0 and a null
 // pointer. Each leaves a gap behind its length, and the next element of `gaps` gets its place in b.
-// False: b has grown beyond `max` bytes, and is incomplete.
+// False: a string is too long, or b has grown beyond `max` bytes. Then b is incomplete.
 bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                            size_t *gaps);
-// Encodes the elements of an array field of msg, which fill such a gap. Returns false beyond `max`
-// bytes.
+// Encodes the elements of an array field of msg, which fill such a gap. It fails in the same way.
 bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                           const struct kmsg_field *f);
 // Text for logs and tests: name{field=value ...} with the fields that the version has.
