@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "broker/metadata/links.h"
+#include "broker/replication/link/goal.h"
 #include "broker/server/parts.h"
 #include "broker/storage/log/filler.h"
 #include "sim/broker/pair.h"
@@ -292,13 +293,15 @@ static void note_refusals(struct broker *b, bool refuses)
     *refusing = refuses ? *refusing | bit : *refusing & ~bit;
 }
 
-// If its broker died now, the promotion could not be repeated.
-static void check_not_paused(const struct cluster *c, const struct kmetadata *meta,
+// A paused link refuses a promotion, so only the goal could complete it if its broker died now.
+static void check_goal(const struct cluster *c, const struct kmetadata *meta,
                              const struct kmirror *is)
 {
     bool promotes = c->pair->promotes && c->w->opt.plant != PLANT_HASTY_PROMOTION;
-    if (promotes && is->state == KMIRROR_ENDING && klink_conf_get(meta, is->link).is_paused) {
-        report_fail(&c->w->report, "a promotion has paused the link before a mirror began to end");
+    struct klink_conf conf = klink_conf_get(meta, is->link);
+    if (promotes && is->state == KMIRROR_ENDING && conf.is_paused &&
+        !kentity_value(conf.entity, KLINK_GOAL KLINK_GOAL_ALL).p) {
+        report_fail(&c->w->report, "a promotion has paused the link without storing its goal");
     }
 }
 
@@ -310,7 +313,7 @@ void mirrors_on_metadata(struct broker *b)
         struct kmirror is =
             kmirror_of(meta, ktopics_get(&meta->topics, slice_str(topic_names[topic])));
         if (is.state && is.since_ms > pair_site(c)->mirrors[topic].since_ms) {
-            check_not_paused(c, meta, &is);
+            check_goal(c, meta, &is);
             on_state(c, topic, &is);
         }
         if (topic == STEADY) {

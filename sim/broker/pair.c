@@ -140,7 +140,9 @@ void pair_strike(struct pair *pair, int64_t for_ns)
 
 struct linker {
     struct user user;
-    int8_t action; // of the last request
+    int8_t action;  // of the last request
+    int8_t checked; // the action whose dry run has succeeded last
+    int64_t digest; // of its losses, which she accepts
 };
 
 static struct slice client_of(const struct cluster *source, struct arena *mem)
@@ -154,10 +156,13 @@ static struct slice client_of(const struct cluster *source, struct arena *mem)
 
 static void ask(struct user *u, enum klink_action action)
 {
+    struct linker *l = (struct linker *)u;
     struct alter_link_request *q = kmsg_make(&u->mem, &kmsg_alter_link_request, 1);
+    bool checks = (action == KLINK_PROMOTE || action == KLINK_REVERSE) && l->checked != (int)action;
     bool creates = action == KLINK_CREATE, connects = creates || action == KLINK_REVERSE;
     q->name = SLICE_LIT("link");
-    q->action = ((struct linker *)u)->action = (int8_t)action;
+    q->action = l->action = (int8_t)(action + (checks ? KLINK_DRY_RUN : 0));
+    q->accepted = l->digest;
     q->client = connects ? client_of(u->cluster->pair->source, &u->mem) : SLICE_NULL;
     q->from = connects ? SLICE_LIT("the other cluster") : SLICE_NULL;
     q->topics = creates ? SLICE_LIT("steady|scratch") : SLICE_NULL;
@@ -207,11 +212,17 @@ static void on_answer(struct user *u, int16_t key, const void *answer)
 {
     const struct alter_link_response *a = answer;
     struct pair *pair = u->cluster->pair;
+    struct linker *l = (struct linker *)u;
     (void)key;
     snprintf(u->trouble, sizeof(u->trouble), "%.*s", SLICE_ARG(a->error_message));
     report_line(&u->w->report, "%s: broker %d responds to action %d with %s %.*s", u->name,
-                u->broker, ((struct linker *)u)->action, kerr_name(a->error_code),
-                SLICE_ARG(a->error_message));
+                u->broker, l->action, kerr_name(a->error_code), SLICE_ARG(a->error_message));
+    if (l->action & KLINK_DRY_RUN) {
+        l->checked = a->error_code ? 0 : (int8_t)(l->action - KLINK_DRY_RUN);
+        l->digest = a->digest;
+        return;
+    }
+    l->checked = !a->error_code || a->error_code == KERR_POLICY_VIOLATION ? 0 : l->checked;
     pair->is_answered |= !a->error_code || a->error_code == KERR_DUPLICATE_RESOURCE;
 }
 
