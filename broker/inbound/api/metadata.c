@@ -10,6 +10,7 @@
 #include "broker/inbound/net/quota.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/links.h"
 #include "broker/outbound/changes/auto_create.h"
 #include "broker/replication/replica/replica.h"
 
@@ -154,6 +155,9 @@ static void put_topic(struct khandlers *h, struct krequest *r, struct ktopic *t,
     to->name = t->image->name;
     memcpy(to->topic_id.bytes, t->image->id, sizeof(t->image->id));
     to->is_internal = ktopic_name_is_internal(to->name);
+    to->mirrors_target =
+        q->link_target.n &&
+        slice_eq(klink_conf_get(h->meta, kmirror_writer(h->meta, t)).cluster_id, q->link_target);
     if (q->include_topic_authorized_operations) {
         to->topic_authorized_operations =
             krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC);

@@ -117,6 +117,7 @@ struct kcall *klink_list_topics(struct klink_job *j, bool with_rights)
     q->topics = NULL;
     q->allow_auto_topic_creation = false;
     q->include_topic_authorized_operations = with_rights;
+    q->link_target = slice_str(j->keeper->meta->self.cluster_id);
     return ktask_send(klink_at_source(j, &j->task), kto_any(), KAPI_metadata, q);
 }
 

@@ -122,7 +122,7 @@ struct slice klink_wanted_topic(const struct klink_selection *s,
                                 const struct metadata_response_topic *at_source, struct arena *mem)
 {
     struct slice own = klink_own_name(&s->names, at_source->name, mem);
-    if (!own.p || at_source->is_internal) {
+    if (!own.p || at_source->is_internal || at_source->mirrors_target) {
         return SLICE_NULL;
     }
     struct slice name = slice_skip(own, s->names.prefix.n);
