@@ -2,8 +2,8 @@
 //
 // The responses of S3 and of the services for credentials, and the files with credentials. The
 // input is given to every reader, as headers and as a body.
+#include "broker/aws/keys_text.h"
 #include "broker/config/aws_profile.h"
-#include "broker/outbound/bucket/keys_text.h"
 #include "broker/outbound/bucket/response.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -16,7 +16,7 @@ static void check_line(const char *text)
     }
 }
 
-static void check_keys(bool are_usable, const struct ks3_keys *k)
+static void check_keys(bool are_usable, const struct kaws_keys *k)
 {
     if (are_usable) {
         must(*k->id);
@@ -60,11 +60,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     must(!ks3_date_parse(ks3_header(text, "date"), &date) || date.ms > 0);
     must(!kaws_profile_get(text, "default", "s3.endpoint_url").p ||
          kaws_profile_exists(text, "default"));
-    struct ks3_keys keys;
-    check_keys(ks3_keys_from_json(text, &keys), &keys);
-    check_keys(ks3_keys_from_sts(text, &keys), &keys);
-    check_keys(ks3_keys_from_properties(text, &keys), &keys);
-    check_keys(!ks3_keys_from_profile(text, "default", &keys), &keys);
+    struct kaws_keys keys;
+    check_keys(kaws_keys_from_json(text, &keys), &keys);
+    check_keys(kaws_keys_from_sts(text, &keys), &keys);
+    check_keys(kaws_keys_from_properties(text, &keys), &keys);
+    check_keys(!kaws_keys_from_profile(text, "default", &keys), &keys);
     arena_fini(&mem);
     return 0;
 }

@@ -30,6 +30,9 @@ enum err kauth_init(struct kauth *auth, struct kloop *loop, const struct kmetada
     e = e ? e : open_issuers(auth, loop);
     size_t inter = auth->set->inter;
     const struct klistener *l = &auth->set->listeners[inter];
+    if (l->sasl.iam) {
+        auth->issuers[KAUTH_OWN_TOKEN] = kissuer_new_for(loop, &l->sasl);
+    }
     auth->own =
         (struct kdial_profile){.security = l->tls.is_on ? env_numbered_tls(inter) : ENV_PLAIN,
                                .login = l->sasl.is_on ? &l->sasl : NULL,

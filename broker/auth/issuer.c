@@ -6,6 +6,10 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "base/slice_text.h"
+#include "broker/aws/msk.h"
+#include "broker/aws/providers.h"
+#include "broker/base/load_file.h"
 #include "broker/config/tls.h"
 #include "broker/limits.h"
 
@@ -15,12 +19,16 @@ enum {
     RETRY_MAX_MS = 10000,
     RENEW_MIN_MS = 1000,
     RENEW_MAX_MS = 86400 * 1000,
+    UNKNOWN_LIFE_MS = 60 * 1000, // between requests for a token or credentials without an end
     HTTP_OK = 200
 };
 
+// It only names the credentials in messages.
+static const struct koauth_place amazon = {.key = "sasl.jaas.config", .url = "IAM"};
+
 static bool is_of_token(const struct kissuer *s)
 {
-    return s->place == &s->set->token;
+    return s->iam || s->place == &s->set->token;
 }
 
 static void document_fini(struct kissuer_document *d)
@@ -34,21 +42,10 @@ static void document_fini(struct kissuer_document *d)
 
 static bool read_file(struct kissuer *s)
 {
-    struct env *env = s->loop->env;
-    struct buf *to = &s->fetch.body;
-    uint64_t size = 0;
-    int fd;
-    enum err e = env->ops->file_open(env, s->place->path, ENV_OPEN_READ, &fd);
-    if (e == ERR_OK) {
-        e = env->ops->file_size(env, fd, &size);
-        if (e == ERR_OK && size <= KLIMIT_ISSUER_BYTES) {
-            buf_grow(to, (size_t)size + 1);
-            e = env->ops->file_read(env, fd, 0, to->p, (size_t)size, &to->n);
-        }
-        env->ops->file_close(env, fd);
-    }
-    if (e || size > KLIMIT_ISSUER_BYTES) {
-        buf_fmt(&s->why, "%s", e ? err_text(e) : "it is too large (" KLIMIT_NAME(ISSUER_BYTES) ")");
+    enum err e = kload_file(s->loop->env, s->place->path, KLIMIT_ISSUER_BYTES, &s->fetch.body);
+    if (e) {
+        buf_fmt(&s->why, "%s",
+                e == ERR_LIMIT ? "it is too large (" KLIMIT_NAME(ISSUER_BYTES) ")" : err_text(e));
     }
     return !s->why.n;
 }
@@ -92,19 +89,40 @@ static void read_token(struct kissuer *s, struct slice text)
     struct jwt t = jwt_peek(s->set, d->token, &d->mem);
     d->user = t.user;
     d->expires = t.expires;
+    double life_s = json_number_value(json_object_get(j, "expires_in"));
+    if (!t.expires.ms && life_s > 0 && life_s < INT32_MAX) {
+        d->expires.ms = s->began.ms + (int64_t)life_s * 1000;
+    }
     if (t.refusal) {
         buf_fmt(&s->why, "%s", text.p ? t.refusal : "the response has no access_token");
     }
     json_decref(j);
 }
 
+static void ask_amazon(struct kissuer *s)
+{
+    struct kissuer_document *d = &s->next;
+    enum kremote_provider chosen = (enum kremote_provider)s->provider;
+    d->aws = arena_zalloc(&d->mem, sizeof(*d->aws));
+    if (kaws_providers_ask_iam(s->iam, &chosen, s->loop->env, &s->fetch.is_cancelled, s->began,
+                               d->aws, &s->why)) {
+        must(s->why.n);
+    }
+    s->provider = (int)chosen;
+    d->expires = d->aws->ends;
+    d->hash = 1;
+}
+
 static void run(struct env_job *job)
 {
     struct kissuer *s = (struct kissuer *)job;
-    if (s->place->path ? read_file(s) : request(s)) {
+    if (s->iam) {
+        ask_amazon(s);
+    } else if (s->place->path ? read_file(s) : request(s)) {
         struct slice text = buf_slice(&s->fetch.body);
         uint64_t hash = hash_bytes(s->loop->env->seed, text) | 1;
-        s->next.hash = hash == s->now.hash ? 0 : hash;
+        // The same response may give an opaque token a new life.
+        s->next.hash = hash == s->now.hash && (s->place->path || !is_of_token(s)) ? 0 : hash;
         if (s->next.hash && is_of_token(s)) {
             read_token(s, text);
         } else if (s->next.hash && !jwks_read(&s->next.keys, text, &s->why)) {
@@ -124,6 +142,7 @@ static void on_timer(void *issuer)
         return;
     }
     s->is_running = true;
+    s->began = env->wall;
     if (s->place->path) {
         env->ops->job(env, ENV_LANE_READ, &s->job);
     } else {
@@ -176,10 +195,15 @@ static int64_t pause_ms(const struct kissuer *s)
     }
     if (s->failures) {
         int64_t ms = (int64_t)RETRY_MIN_MS << (s->failures < 16 ? s->failures - 1 : 15);
-        return ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS;
+        int64_t most =
+            slice_number_or(slice_str(s->iam ? s->iam->pause_max_ms : ""), INT32_MAX, RETRY_MAX_MS);
+        return ms < most ? ms : most < RETRY_MIN_MS ? RETRY_MIN_MS : most;
     }
     if (!is_of_token(s)) {
         return s->set->refresh_ms;
+    }
+    if (!s->now.expires.ms) {
+        return UNKNOWN_LIFE_MS;
     }
     int64_t ms = (s->now.expires.ms - s->loop->env->wall.ms) / 5 * 4;
     return ms < 0              ? RETRY_MAX_MS // the clocks differ
@@ -237,6 +261,42 @@ void kissuer_cancel(struct kissuer_wait *w)
     }
 }
 
+// ---- logins
+
+bool kissuer_has_failed(const struct kissuer *s)
+{
+    return s->failures > slice_number_or(slice_str(s->iam ? s->iam->retries : ""), INT32_MAX, 0);
+}
+
+bool kissuer_put_token(const struct kissuer *s, enum ksasl_mechanism m, struct slice host,
+                       struct buf *to)
+{
+    if (!s->iam) {
+        buf_put_slice(to, s->now.token);
+        return true;
+    }
+    struct slice found = kiam_region_for(s->iam, host, to);
+    char region[64];
+    snprintf(region, sizeof(region), "%.*s", SLICE_ARG(found));
+    if (found.p && m == KSASL_MSK_IAM) {
+        kmsk_put_message(to, s->now.aws, host, region, s->loop->env->wall);
+    } else if (found.p) {
+        kmsk_put_token(to, s->now.aws, region, s->loop->env->wall);
+    }
+    return found.p != NULL;
+}
+
+void kissuer_explain(const struct kissuer *s, struct buf *why)
+{
+    if (s->now.aws && kaws_is_true(s->iam->shows_key)) {
+        buf_fmt(why, " (the access key is %s)", s->now.aws->id);
+    }
+    if (s->failures) {
+        buf_fmt(why, "%s%s: %s", s->now.hash ? "; the renewal fails: " : "",
+                s->iam ? "IAM" : s->place->key, s->failure);
+    }
+}
+
 // ---- life
 
 static void try_at_start(struct kissuer *s)
@@ -254,33 +314,50 @@ static void try_at_start(struct kissuer *s)
     }
 }
 
-struct kissuer *kissuer_new_unchecked(struct kloop *loop, const struct koauth_settings *set,
-                                      const struct koauth_place *place)
+static struct kissuer *make(struct kloop *loop, const struct koauth_place *place)
 {
     struct kissuer *s = mem_alloc(sizeof(*s));
-    bool wants_token = place == &set->token;
     *s = (struct kissuer){.job.run = run,
                           .loop = loop,
-                          .set = set,
                           .place = place,
                           .fetched = loop->env->now,
-                          .quiet_until = loop->env->now,
-                          .fetch = {.url = place->url,
-                                    .authorization = wants_token ? set->authorization : NULL,
-                                    .form = wants_token ? set->form : NULL,
-                                    .stores = ktls_stores(&set->tls),
-                                    .timeout_ms = KLIMIT_ISSUER_TIMEOUT_MS,
-                                    .bytes_max = KLIMIT_ISSUER_BYTES}};
+                          .quiet_until = loop->env->now};
     TAILQ_INIT(&s->waits);
     ktimer_init(&s->timer, on_timer, s);
     kloop_after(loop, &s->timer, 0);
     return s;
 }
 
+static struct kissuer *make_for_oauth(struct kloop *loop, const struct koauth_settings *set,
+                                      const struct koauth_place *place)
+{
+    struct kissuer *s = make(loop, place);
+    bool wants_token = place == &set->token;
+    s->set = set;
+    s->fetch = (struct env_fetch){.url = place->url,
+                                  .authorization = wants_token ? set->authorization : NULL,
+                                  .form = wants_token ? set->form : NULL,
+                                  .stores = ktls_stores(&set->tls),
+                                  .timeout_ms = KLIMIT_ISSUER_TIMEOUT_MS,
+                                  .bytes_max = KLIMIT_ISSUER_BYTES};
+    return s;
+}
+
+struct kissuer *kissuer_new_for(struct kloop *loop, const struct ksasl *login)
+{
+    if (!login->iam) {
+        return login->oauth ? make_for_oauth(loop, login->oauth, &login->oauth->token) : NULL;
+    }
+    struct kissuer *s = make(loop, &amazon);
+    s->iam = login->iam;
+    s->provider = (int)login->iam->provider;
+    return s;
+}
+
 struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *set,
                             const struct koauth_place *place)
 {
-    struct kissuer *s = kissuer_new_unchecked(loop, set, place);
+    struct kissuer *s = make_for_oauth(loop, set, place);
     try_at_start(s);
     if (s->why.n) {
         log_error(&loop->env->log, "%s=%s: %.*s", place->key, place->url,

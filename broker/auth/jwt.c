@@ -216,6 +216,9 @@ struct jwt jwt_peek(const struct koauth_settings *o, struct slice token, struct 
         t.refusal = read_user_and_end(o, claims, &t, mem);
         json_decref(claims);
     }
+    if (o->may_be_opaque && is_bearer_token(token) && token.n <= KLIMIT_TOKEN_BYTES) {
+        t.refusal = NULL;
+    }
     return t;
 }
 

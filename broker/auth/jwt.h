@@ -23,6 +23,7 @@ struct jwt jwt_check(const struct koauth_settings *o, const struct jwks *keys, s
 // The rest of an accepted token's life. One that has expired counts only within the allowed skew.
 int64_t jwt_life_ms(const struct koauth_settings *o, const struct jwt *t, struct wall now);
 // Only finds the user and the end of this node's own token. The receiver checks the rest.
+// An opaque token has neither.
 struct jwt jwt_peek(const struct koauth_settings *o, struct slice token, struct arena *mem);
 
 struct jwt_message {

@@ -35,6 +35,8 @@ void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct s
         buf_put_slice(&l->token, as->own.password);
     } else if (as->own_mechanism == KSASL_OAUTHBEARER) {
         jwt_message_put(as->oauth, fresh, &l->token);
+    } else if (as->own_mechanism == KSASL_MSK_IAM) {
+        buf_put_slice(&l->token, fresh);
     } else if (as->own_mechanism != KSASL_GSSAPI) {
         scram_client_begin(&l->scram,
                            as->own_mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512,
@@ -48,7 +50,7 @@ static bool step_token(struct ksasl_client *l, struct slice token, struct buf *o
 {
     struct buf proof = {0};
     bool ok = true;
-    if (l->as->own_mechanism == KSASL_PLAIN) {
+    if (l->as->own_mechanism == KSASL_PLAIN || l->as->own_mechanism == KSASL_MSK_IAM) {
         l->state = KSASL_CLIENT_DONE;
     } else if (l->as->own_mechanism == KSASL_OAUTHBEARER) {
         ok = token.n == 0; // A refusal comes as a challenge.

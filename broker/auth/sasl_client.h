@@ -25,7 +25,7 @@ struct ksasl_client {
 };
 
 // Appends the first request to `out`. fresh: random text without commas for SCRAM, and the node's
-// token for OAUTHBEARER.
+// token for OAUTHBEARER and AWS_MSK_IAM.
 void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct slice fresh,
                         struct buf *out);
 // Takes a response without its length. If the login fails, it returns false and fills `why`.

@@ -125,17 +125,17 @@ static struct slice variable(const struct ksettings *s, const char *name)
 }
 
 // As in the SDK, a file that cannot be read has no profiles.
-static void load_profiles(struct reader *x)
+void kaws_load_profiles(struct ksettings *s, const struct kaws_settings *a, struct buf *to)
 {
     struct buf why = {0};
-    for (int i = 0; i < KAWS_FILES && x->s->read_file; i++) {
+    for (int i = 0; i < KAWS_FILES && s->read_file; i++) {
         bool is_given;
-        const char *path = kaws_file(x->a, i, &is_given, &x->s->mem);
-        size_t before = x->profiles.n;
-        if (path && x->s->read_file(path, &x->profiles, &why)) {
-            x->profiles.n = before;
+        const char *path = kaws_file(a, i, &is_given, &s->mem);
+        size_t before = to->n;
+        if (path && s->read_file(path, to, &why)) {
+            to->n = before;
         }
-        buf_fmt(&x->profiles, KAWS_PROFILE_JOINT);
+        buf_fmt(to, KAWS_PROFILE_JOINT);
     }
     buf_fini(&why);
 }
@@ -168,18 +168,19 @@ static struct slice value_of(struct reader *x, const struct row *r, const char *
         return value;
     }
     if (!x->profiles.n) {
-        load_profiles(x);
+        kaws_load_profiles(s, x->a, &x->profiles);
     }
     const char *profile = *x->a->profile ? x->a->profile : "default";
     *source = arena_fmt(&s->mem, "the AWS profile %s: %s", profile, r->key);
     return profile_value(x, profile, r->key);
 }
 
-enum err kaws_settings_read(struct ksettings *s, struct kaws_settings *a, struct buf *why)
+enum err kaws_settings_read(struct ksettings *s, const char *profile, struct kaws_settings *a,
+                            struct buf *why)
 {
     struct reader x = {.s = s, .a = a};
     enum err e = ERR_OK;
-    *a = (struct kaws_settings){0};
+    *a = (struct kaws_settings){.profile = profile};
     for (const struct row *r = rows; r < ROWS_END; r++) {
         const char **to = field(a, r), *source;
         if (*to && **to) {

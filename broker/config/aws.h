@@ -34,8 +34,9 @@ struct kaws_settings {
 };
 
 // Sets all of *a. After ERR_INVALID, `why` names the first setting that cannot be obeyed.
-must_check enum err kaws_settings_read(struct ksettings *s, struct kaws_settings *a,
-                                       struct buf *why);
+// `profile` replaces AWS_PROFILE unless it is "".
+must_check enum err kaws_settings_read(struct ksettings *s, const char *profile,
+                                       struct kaws_settings *a, struct buf *why);
 void kaws_settings_copy(struct kaws_settings *to, const struct kaws_settings *from,
                         struct arena *mem);
 
@@ -44,8 +45,16 @@ int32_t kaws_ms(const char *seconds);             // 0: not set
 int kaws_attempts(const struct kaws_settings *a); // of a request; 0: not set
 // The path of one of the files with profiles, in the order in which they are read. NULL: unknown.
 const char *kaws_file(const struct kaws_settings *a, int i, bool *is_given, struct arena *mem);
+// Appends all files with profiles, for kaws_profile_get().
+void kaws_load_profiles(struct ksettings *s, const struct kaws_settings *a, struct buf *to);
 
 // aws_address.c
+
+// Whether the text has the form of "eu-west-1" or "us-gov-east-1".
+bool kaws_is_region(struct slice text);
+struct slice kaws_region_in(struct slice host); // the last one. Null: the name has none.
+// Whether a list of patterns has the host. In a pattern, a star stands for any text.
+bool kaws_is_listed(const char *list, struct slice host);
 
 // Why FIPS or dual-stack cannot be had with this endpoint, which is "" for Amazon's. NULL: it can.
 const char *kaws_address_flaw(const struct kaws_settings *a, const char *endpoint,

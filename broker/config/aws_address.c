@@ -31,6 +31,37 @@ static const struct partition *partition_of(const char *region)
     return p;
 }
 
+bool kaws_is_region(struct slice text)
+{
+    static const char directions[] =
+        "east west north south central northeast northwest southeast southwest";
+    size_t words = 0;
+    bool has_letters = !slice_ends_with(text, "-");
+    struct slice before = SLICE_NULL, word = slice_cut(&text, '-');
+    for (; text.n; words++, before = word, word = slice_cut(&text, '-')) {
+        for (size_t i = 0; i < word.n; i++) {
+            has_letters &= word.p[i] >= 'a' && word.p[i] <= 'z';
+        }
+    }
+    return has_letters && (words == 2 || words == 3) && slice_number_or(word, 99, 0) &&
+           kaws_is_listed(directions, before);
+}
+
+// Java: RegionUtils, which also finds a region inside a label, as in kafka-eu-west-1.example.com.
+struct slice kaws_region_in(struct slice host)
+{
+    static const char areas[] = "af-* ap-* ca-* cn-* eu-* eusc-* il-* me-* mx-* sa-* us-*";
+    struct slice found = SLICE_NULL;
+    while (host.n) {
+        struct slice label = slice_cut(&host, '.');
+        while (label.n && !(kaws_is_listed(areas, label) && kaws_is_region(label))) {
+            (void)slice_cut(&label, '-');
+        }
+        found = label.n ? label : found;
+    }
+    return found;
+}
+
 // The SDK refuses the first two, too.
 const char *kaws_address_flaw(const struct kaws_settings *a, const char *endpoint,
                               const char *region)
@@ -105,7 +136,7 @@ static bool matches(struct slice pattern, struct slice host)
 }
 
 // Quotes around the list reach Java, too, but nobody means them.
-static bool is_listed(const char *list, struct slice host)
+bool kaws_is_listed(const char *list, struct slice host)
 {
     for (size_t n; *list; list += n + !!list[n]) {
         n = strcspn(list, "|, \"'");
@@ -148,7 +179,7 @@ const char *kaws_proxy(const struct kaws_settings *a, const char *url, struct ar
     const char *scheme_end = strstr(url, "://"), *rest = scheme_end ? scheme_end + 3 : url;
     struct slice host = slice_of(rest, *rest == '[' ? strcspn(rest, "]") : strcspn(rest, ":/"));
     host.n += *rest == '[' && rest[host.n];
-    if (is_listed(a->non_proxy_hosts, host) || is_listed(a->no_proxy, host)) {
+    if (kaws_is_listed(a->non_proxy_hosts, host) || kaws_is_listed(a->no_proxy, host)) {
         return "";
     }
     if (has_tls && *a->https.host) {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/config/iam.h"
 #include "broker/config/jaas.h"
 #include "broker/config/oauth.h"
 #include "broker/config/registry.h"
@@ -242,8 +243,15 @@ static enum err read_mechanism(struct ksettings *s, struct ksasl *to, struct buf
     while (g && to->own_mechanism < KSASL_MECHANISMS && !is(g, ksasl_name(to->own_mechanism))) {
         to->own_mechanism++;
     }
+    to->own_mechanism = is(g, ksasl_name(KSASL_MSK_IAM)) ? KSASL_MSK_IAM : to->own_mechanism;
     if (to->own_mechanism == KSASL_MECHANISMS) {
-        return refuse(g, "must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER", why);
+        return refuse(
+            g, "must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER or AWS_MSK_IAM",
+            why);
+    }
+    if (to->own_mechanism == KSASL_MSK_IAM ||
+        (to->own_mechanism == KSASL_OAUTHBEARER && kiam_makes_tokens(s))) {
+        to->iam = kiam_settings_new(s);
     }
     to->mechanisms = 1U << to->own_mechanism;
     to->oauth = to->own_mechanism == KSASL_OAUTHBEARER ? koauth_settings_new(s) : NULL;
@@ -273,6 +281,12 @@ static enum err read_login(struct ksettings *s, struct buf *warnings, struct buf
     e = e ? e : kjaas_read_client(s, why);
     if (e) {
         return e;
+    }
+    if (to->iam) {
+        const struct kgiven *url = take(s, "sasl.oauthbearer.token.endpoint.url");
+        return url ? refuse(url, "would have no effect, because Amazon's handler makes the token",
+                            why)
+                   : kiam_read(s, to->iam, why);
     }
     const struct kgiven *name = take(s, "sasl.username"), *password = take(s, "sasl.password");
     to->own.name = name ? text_of(name) : to->own.name;

@@ -7,6 +7,7 @@
 #include "broker/config/jaas.h"
 
 #include "base/slice_text.h"
+#include "broker/config/iam.h"
 #include "broker/config/listeners.h"
 #include "broker/config/oauth.h"
 #include "broker/limits.h"
@@ -15,7 +16,7 @@
 
 static const struct {
     const char *name, *key, *module; // module: the suffix of the login module's class
-} mechanisms[KSASL_MECHANISMS] = {
+} mechanisms[] = {
     [KSASL_PLAIN] = {"PLAIN", "plain.sasl.jaas.config", ".PlainLoginModule"},
     [KSASL_SCRAM_SHA_256] = {"SCRAM-SHA-256", "scram-sha-256.sasl.jaas.config",
                              ".ScramLoginModule"},
@@ -24,6 +25,7 @@ static const struct {
     [KSASL_GSSAPI] = {"GSSAPI", "gssapi.sasl.jaas.config", ".Krb5LoginModule"},
     [KSASL_OAUTHBEARER] = {"OAUTHBEARER", "oauthbearer.sasl.jaas.config",
                            ".OAuthBearerLoginModule"},
+    [KSASL_MSK_IAM] = {"AWS_MSK_IAM", NULL, ".IAMLoginModule"},
 };
 
 static const char general_key[] = "sasl.jaas.config";
@@ -90,7 +92,9 @@ static bool read_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
             continue;
         }
         any = true;
-        if (m == KSASL_PLAIN) {
+        if (to->iam) {
+            kiam_read_module(s, to->iam, module);
+        } else if (m == KSASL_PLAIN) {
             read_plain_users(s, to, module);
         } else if (m == KSASL_GSSAPI) {
             to->kerberos = (struct ksasl_kerberos){.principal = option(s, module, "principal"),

@@ -54,6 +54,7 @@ bool koauth_is_validator(const struct kgiven *g)
 struct koauth_settings *koauth_settings_new(struct ksettings *s)
 {
     struct koauth_settings *o = arena_zalloc(&s->mem, sizeof(*o));
+    o->may_be_opaque = s->is_client;
     o->client_id = o->client_secret = o->scope = o->extensions = "";
     for (enum ktls_store_key key = 0; key < KTLS_STORE_KEYS; key++) {
         *ktls_store_field(&o->tls, key) = "";
@@ -74,6 +75,9 @@ void koauth_read_module(struct ksettings *s, struct koauth_settings *o, const st
     o->scope = trimmed(s, jaas_option(m, "scope"));
     for (enum ktls_store_key key = 0; key < KTLS_STORE_KEYS; key++) {
         *ktls_store_field(&o->tls, key) = trimmed(s, jaas_option(m, ktls_store_key_name(key)));
+    }
+    if (s->is_client && jaas_option(m, KOAUTH_SAME_TRUST).n && s->listeners->tls.is_on) {
+        o->tls.issuers = s->listeners->tls.issuers;
     }
     ktls_lay_out_pem(&o->tls, &s->mem);
     struct buf all = {0};

@@ -7,6 +7,9 @@
 #include "broker/config/settings.h"
 #include "sasl/jaas.h"
 
+// An option of a link's login module: the issuer is verified with the trust store of the source.
+#define KOAUTH_SAME_TRUST "reeve.same.truststore"
+
 struct koauth_place {
     const char *key;  // of the setting, for messages
     const char *url;  // NULL: not needed
@@ -23,6 +26,7 @@ struct koauth_settings {
     struct koauth_place token;        // needed if the node logs in at others on this listener
     const char *authorization, *form; // of the request for it
     const char *extensions;           // of its login: each is key=value and a byte 1
+    bool may_be_opaque;               // the token is for another cluster, and need be no JWT
 
     struct ktls tls;                               // only the stores; for HTTPS
     const char *client_id, *client_secret, *scope; // of the login module

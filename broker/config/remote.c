@@ -370,7 +370,7 @@ static void read_s3(struct reader *x)
 {
     enum { DAY_MS = 86400000 }; // longer timeouts are the same as none, and could overflow
     struct kremote_settings *r = &x->v->r;
-    x->has_failed = x->has_failed || kaws_settings_read(x->s, &r->aws, x->why);
+    x->has_failed = x->has_failed || kaws_settings_read(x->s, "", &r->aws, x->why);
     if (x->has_failed) {
         return;
     }

@@ -38,7 +38,8 @@ enum ksasl_mechanism {
     KSASL_SCRAM_SHA_512,
     KSASL_GSSAPI,
     KSASL_OAUTHBEARER,
-    KSASL_MECHANISMS
+    KSASL_MECHANISMS, // of listeners
+    KSASL_MSK_IAM     // only of a client
 };
 
 struct ksasl_user {
@@ -65,6 +66,7 @@ struct ksasl {
     // listeners have these.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;
+    struct kiam_settings *iam; // of a client that logs in at Amazon MSK; NULL: it does not
 };
 
 struct klistener {

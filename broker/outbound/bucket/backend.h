@@ -56,6 +56,3 @@ must_check enum err kbucket_take(struct kbucket_call *c, const struct kbucket_bo
 // A function for kbucket_body.read, whose ctx is a struct slice.
 enum err kbucket_read_slice(void *content, uint64_t at, uint8_t *p, size_t n);
 void kbucket_md5(struct slice content, uint8_t md5[KBUCKET_MD5]);
-// Appends a whole file to *to. ERR_LIMIT: it has more than `max` bytes.
-must_check enum err kbucket_load_file(struct env *env, const char *path, size_t max,
-                                      struct buf *to);

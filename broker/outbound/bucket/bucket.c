@@ -101,26 +101,6 @@ void kbucket_md5(struct slice content, uint8_t md5[KBUCKET_MD5])
     md5_end(&m, md5);
 }
 
-enum err kbucket_load_file(struct env *env, const char *path, size_t max, struct buf *to)
-{
-    int fd;
-    enum err e = env->ops->file_open(env, path, ENV_OPEN_READ, &fd);
-    if (e) {
-        return e;
-    }
-    uint64_t size = 0;
-    e = env->ops->file_size(env, fd, &size);
-    if (!e && size > max) {
-        e = ERR_LIMIT;
-    } else if (!e && size) {
-        size_t before = to->n, got = 0;
-        e = env->ops->file_read(env, fd, 0, buf_reserve(to, (size_t)size), (size_t)size, &got);
-        to->n = before + (e ? 0 : got);
-    }
-    env->ops->file_close(env, fd);
-    return e;
-}
-
 // ---- the calls
 
 static enum err begin(struct kbucket_call *c, const char *name)

@@ -17,9 +17,9 @@ void ks3_credentials_init(struct ks3_credentials *k, const struct kremote_settin
     pthread_mutex_init(&k->renewal, NULL);
     pthread_mutex_init(&k->lock, NULL);
     k->is_fixed = *set->key_id || (set->provider == KREMOTE_ANONYMOUS && !*set->credentials_file);
-    ks3_providers_init(&k->providers, set, mem);
-    if (*set->key_id && !ks3_keys_set(&k->keys, slice_str(set->key_id), slice_str(set->secret_key),
-                                      slice_str(set->token))) {
+    kaws_providers_init(&k->providers, set, mem);
+    if (*set->key_id && !kaws_keys_set(&k->keys, slice_str(set->key_id), slice_str(set->secret_key),
+                                       slice_str(set->token))) {
         k->err = ERR_DENIED;
     }
 }
@@ -54,9 +54,9 @@ static int64_t next_renewal_ms(const struct ks3_credentials *k, struct wall now)
 
 static void renew(struct ks3_credentials *k, struct kbucket_call *c)
 {
-    struct ks3_keys fresh;
+    struct kaws_keys fresh;
     struct buf why = {0};
-    enum err e = ks3_providers_ask(&k->providers, c, &fresh, &why);
+    enum err e = kaws_providers_ask(&k->providers, c->bucket->env, &c->is_cancelled, &fresh, &why);
     struct wall now = kbucket_wall(c);
     pthread_mutex_lock(&k->lock);
     bool is_news = e && !k->err && k->has_keys && !c->is_cancelled;
@@ -104,7 +104,7 @@ static void renew_if_due(struct ks3_credentials *k, struct kbucket_call *c, bool
 }
 
 enum err ks3_credentials_get(struct ks3_credentials *k, struct kbucket_call *c,
-                             struct ks3_keys *keys)
+                             struct kaws_keys *keys)
 {
     if (k->is_fixed) {
         *keys = k->keys;
@@ -121,14 +121,14 @@ enum err ks3_credentials_get(struct ks3_credentials *k, struct kbucket_call *c,
     return e;
 }
 
-static bool are_equal(const struct ks3_keys *a, const struct ks3_keys *b)
+static bool are_equal(const struct kaws_keys *a, const struct kaws_keys *b)
 {
     return strcmp(a->id, b->id) == 0 && strcmp(a->secret, b->secret) == 0 &&
            strcmp(a->token, b->token) == 0;
 }
 
 bool ks3_credentials_replace(struct ks3_credentials *k, struct kbucket_call *c,
-                             struct ks3_keys *keys)
+                             struct kaws_keys *keys)
 {
     if (k->is_fixed) {
         return false;

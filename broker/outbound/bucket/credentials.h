@@ -9,16 +9,17 @@
 
 #include <pthread.h>
 
-#include "broker/outbound/bucket/providers.h"
+#include "broker/aws/providers.h"
+#include "broker/outbound/bucket/backend.h"
 
 struct ks3_credentials {
     bool is_fixed; // `keys` and `err` never change, and no lock is needed
 
     pthread_mutex_t renewal; // held during a renewal, and guards providers.chosen
-    struct ks3_providers providers;
+    struct kaws_providers providers;
 
     pthread_mutex_t lock; // guards the rest, and is never held during a request
-    struct ks3_keys keys;
+    struct kaws_keys keys;
     bool has_keys;
     struct mono tried, due; // the last renewal and the next one
     enum err err;           // of the last renewal
@@ -31,7 +32,7 @@ void ks3_credentials_init(struct ks3_credentials *k, const struct kremote_settin
 void ks3_credentials_fini(struct ks3_credentials *k);
 // The id is empty for anonymous requests. The error is ERR_DENIED or ERR_IO.
 must_check enum err ks3_credentials_get(struct ks3_credentials *k, struct kbucket_call *c,
-                                        struct ks3_keys *keys);
+                                        struct kaws_keys *keys);
 // The store has refused *keys. True: it has others afterwards.
 bool ks3_credentials_replace(struct ks3_credentials *k, struct kbucket_call *c,
-                             struct ks3_keys *keys);
+                             struct kaws_keys *keys);

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "broker/base/load_file.h"
 #include "broker/outbound/bucket/backend.h"
 #include "sasl/md5.h"
 
@@ -179,7 +180,7 @@ static void fmt_etag(char etag[KBUCKET_ETAG_MAX], const uint8_t md5[KBUCKET_MD5]
 static enum err load(struct access *a, size_t max, struct buf *to, char etag[KBUCKET_ETAG_MAX])
 {
     size_t before = to->n;
-    enum err e = kbucket_load_file(a->env, a->path, max, to);
+    enum err e = kload_file(a->env, a->path, max, to);
     if (!e) {
         uint8_t md5[KBUCKET_MD5];
         kbucket_md5(slice_skip(buf_slice(to), before), md5);

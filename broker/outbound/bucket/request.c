@@ -11,8 +11,6 @@
 #include "base/base64.h"
 #include "base/hex.h"
 
-#define NO_PAYLOAD "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-
 enum {
     STALL_MS = 30 * 1000, // as in Amazon's client
     PAUSE_MS = 50,        // at most, before the second attempt; it grows fourfold
@@ -54,7 +52,7 @@ enum err ks3_request_fini(struct ks3_request *r, enum err e)
 const char *ks3_encoded(struct arena *mem, const char *text, bool keeps_slashes)
 {
     struct buf b = {0};
-    ks3_put_encoded(&b, slice_str(text), keeps_slashes);
+    kaws_put_encoded(&b, slice_str(text), keeps_slashes);
     const char *result = arena_fmt(mem, "%.*s", SLICE_ARG(buf_slice(&b)));
     buf_fini(&b);
     return result;
@@ -70,7 +68,7 @@ static void put_header(struct buf *to, const char *name, const char *value)
 }
 
 // In the order of their names.
-static void put_headers(struct buf *to, struct ks3_request *r, const struct ks3_canonical *form,
+static void put_headers(struct buf *to, struct ks3_request *r, const struct kaws_canonical *form,
                         const char *token)
 {
     put_header(to, "content-md5",
@@ -87,17 +85,18 @@ static void put_headers(struct buf *to, struct ks3_request *r, const struct ks3_
 }
 
 // Keys without an id do not sign.
-static void prepare(struct ks3_request *r, const struct ks3_keys *keys, struct buf *headers)
+static void prepare(struct ks3_request *r, const struct kaws_keys *keys, struct buf *headers)
 {
     struct env_fetch *f = &r->fetch;
-    char stamp[KS3_STAMP_MAX];
-    ks3_stamp_fmt(stamp, kbucket_wall(r->c));
-    struct ks3_canonical form = {.method = f->method,
-                                 .path = *r->s->path ? r->s->path : "/",
-                                 .query = r->query,
-                                 .payload = f->upload.read ? "UNSIGNED-PAYLOAD" : NO_PAYLOAD,
-                                 .stamp = stamp,
-                                 .region = r->s->region};
+    char stamp[KAWS_STAMP_MAX];
+    kaws_stamp_fmt(stamp, kbucket_wall(r->c));
+    struct kaws_canonical form = {.method = f->method,
+                                  .path = *r->s->path ? r->s->path : "/",
+                                  .query = r->query,
+                                  .payload = f->upload.read ? "UNSIGNED-PAYLOAD" : KAWS_NO_PAYLOAD,
+                                  .stamp = stamp,
+                                  .region = r->s->region,
+                                  .service = "s3"};
     if (r->name) {
         form.path = arena_fmt(&r->mem, "%s/%s", r->s->path, ks3_encoded(&r->mem, r->name, true));
     }
@@ -105,7 +104,7 @@ static void prepare(struct ks3_request *r, const struct ks3_keys *keys, struct b
     form.headers = buf_slice(headers);
     if (*keys->id) {
         struct buf signature = {0};
-        ks3_sign(&signature, &form, keys);
+        kaws_sign(&signature, &form, keys);
         f->authorization = arena_fmt(&r->mem, "%.*s", SLICE_ARG(buf_slice(&signature)));
         buf_fini(&signature);
     }
@@ -135,7 +134,7 @@ static int32_t timeout_ms(const struct ks3_request *r)
     return (int32_t)(ms < INT32_MAX ? ms : INT32_MAX);
 }
 
-static enum err attempt(struct ks3_request *r, const struct ks3_keys *keys)
+static enum err attempt(struct ks3_request *r, const struct kaws_keys *keys)
 {
     struct env *env = r->s->bucket.env;
     struct env_fetch *f = &r->fetch;
@@ -150,7 +149,7 @@ static enum err attempt(struct ks3_request *r, const struct ks3_keys *keys)
     r->c->requests++;
     enum err e = env->ops->fetch(env, f, &why);
     // S3 sends the status of a long operation before it knows the result.
-    bool lacks_result = !e && r->result && !ks3_has_element(buf_slice(&f->body), r->result);
+    bool lacks_result = !e && r->result && !kaws_has_element(buf_slice(&f->body), r->result);
     if (f->status >= 300 || lacks_result) { // a server that refuses a body may also disconnect
         r->refusal = ks3_refusal_of(f->status, buf_slice(&f->head), buf_slice(&f->body), &r->mem);
         e = kbucket_fail(r->c, e && f->status == 404 ? ERR_IO : r->refusal.err, "%s",
@@ -193,7 +192,7 @@ static bool corrects_clock(struct ks3_request *r, int64_t skew_ms)
     return true;
 }
 
-static enum err attempt_with_remedies(struct ks3_request *r, struct ks3_keys *keys)
+static enum err attempt_with_remedies(struct ks3_request *r, struct kaws_keys *keys)
 {
     int64_t skew_ms = r->s->bucket.skew_ms;
     enum err e = attempt(r, keys);
@@ -221,7 +220,7 @@ static bool waits_to_repeat(struct ks3_request *r, int32_t ms)
 
 enum err ks3_request_send(struct ks3_request *r)
 {
-    struct ks3_keys keys;
+    struct kaws_keys keys;
     enum err e = ks3_credentials_get(&r->s->credentials, r->c, &keys);
     if (e) {
         return e;
@@ -244,7 +243,7 @@ enum err ks3_request_take_etag(struct ks3_request *r)
 {
     struct slice etag = ks3_header(buf_slice(&r->fetch.head), "etag");
     if (!etag.n || etag.n >= KBUCKET_ETAG_MAX ||
-        !slice_eq_str(etag, ks3_printable(etag, &r->mem))) {
+        !slice_eq_str(etag, kaws_printable(etag, &r->mem))) {
         return kbucket_fail(r->c, ERR_IO, "the response has no ETag, so it is not from S3");
     }
     snprintf(r->c->etag, sizeof(r->c->etag), "%.*s", SLICE_ARG(etag));

@@ -1,7 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-//
-// The XML of S3 is so regular that a search for tags reads it: the elements that count have no
-// attributes, and text never contains a "<".
 #include "broker/outbound/bucket/response.h"
 
 #include <stdio.h>
@@ -9,8 +6,6 @@
 
 #include "base/hex.h"
 #include "base/slice_text.h"
-
-enum { SHOWN_MAX = 240 };
 
 struct slice ks3_header(struct slice head, const char *name)
 {
@@ -22,19 +17,6 @@ struct slice ks3_header(struct slice head, const char *name)
         }
     }
     return SLICE_NULL;
-}
-
-const char *ks3_printable(struct slice text, struct arena *mem)
-{
-    size_t n = text.n < SHOWN_MAX ? text.n : SHOWN_MAX;
-    char *shown = arena_zalloc(mem, n + 1);
-    for (size_t i = 0; i < n; i++) {
-        shown[i] = (char)(text.p[i] < ' ' || text.p[i] > '~' ? '?' : text.p[i]);
-    }
-    while (n && shown[n - 1] == '.') {
-        shown[--n] = '\0';
-    }
-    return shown;
 }
 
 bool ks3_range_parse(struct slice content_range, struct ks3_range *r)
@@ -49,50 +31,6 @@ bool ks3_range_parse(struct slice content_range, struct ks3_range *r)
             (slice_number(rest, INT64_MAX, &r->total) && r->last < r->total));
 }
 
-// ---- times
-
-// Reads the end of a time: "Z", or an offset such as "-08:00".
-static bool parse_zone(struct slice text, int64_t *minutes)
-{
-    enum { LETTERS = 6 };
-    int64_t hours;
-    *minutes = 0;
-    if (text.n < LETTERS || slice_ends_with(text, "Z")) {
-        return slice_ends_with(text, "Z");
-    }
-    uint8_t sign = text.p[text.n - LETTERS];
-    text = slice_skip(text, text.n - LETTERS + 1);
-    if (!slice_number(slice_cut(&text, ':'), 23, &hours) || !slice_number(text, 59, minutes)) {
-        return false;
-    }
-    *minutes = (sign == '-' ? -1 : 1) * (hours * 60 + *minutes);
-    return sign == '-' || sign == '+';
-}
-
-bool ks3_time_parse(struct slice text, struct wall *t)
-{
-    static const struct {
-        char after;
-        int64_t max;
-    } fields[] = {{'-', 9999}, {'-', 12}, {'T', 31}, {':', 23}, {':', 59}};
-    int64_t v[5], second, zone;
-    for (size_t i = 0; i < 5; i++) {
-        if (!text.n || !slice_number(slice_cut(&text, fields[i].after), fields[i].max, &v[i])) {
-            return false;
-        }
-    }
-    if (text.n < 3 || !slice_number(slice_head(text, 2), 60, &second) || v[0] <= 1971 ||
-        !parse_zone(text, &zone)) {
-        return false;
-    }
-    // Years are counted from March, as in calendar_of().
-    int64_t year = v[0] - (v[1] <= 2), month = (v[1] + 9) % 12;
-    int64_t day =
-        year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + v[2] - 1 - 719468;
-    t->ms = (((day * 24 + v[3]) * 60 + v[4] - zone) * 60 + second) * 1000;
-    return true;
-}
-
 bool ks3_date_parse(struct slice text, struct wall *t)
 {
     static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
@@ -104,78 +42,10 @@ bool ks3_date_parse(struct slice text, struct wall *t)
             char iso[64];
             snprintf(iso, sizeof(iso), "%.*s-%zu-%.*sT%.*sZ", SLICE_ARG(year), i + 1,
                      SLICE_ARG(day), SLICE_ARG(time));
-            return ks3_time_parse(slice_str(iso), t);
+            return kaws_time_parse(slice_str(iso), t);
         }
     }
     return false;
-}
-
-// ---- XML
-
-// Moves *rest behind the next tag, and returns the text before it. Null: there is no such tag.
-static struct slice take_until(struct slice *rest, const char *opening, const char *name)
-{
-    struct slice start = slice_str(opening), word = slice_str(name);
-    size_t n = start.n + word.n + 1;
-    for (size_t at = 0; rest->p && at + n <= rest->n; at++) {
-        const uint8_t *p = rest->p + at;
-        if (*p == '<' && p[n - 1] == '>' && memcmp(p, start.p, start.n) == 0 &&
-            memcmp(p + start.n, word.p, word.n) == 0) {
-            struct slice before = slice_head(*rest, at);
-            *rest = slice_skip(*rest, at + n);
-            return before;
-        }
-    }
-    return SLICE_NULL;
-}
-
-static struct slice take_element(struct slice *rest, const char *name)
-{
-    return take_until(rest, "<", name).p ? take_until(rest, "</", name) : SLICE_NULL;
-}
-
-bool ks3_has_element(struct slice xml, const char *name)
-{
-    return take_until(&xml, "</", name).p;
-}
-
-// Servers escape only characters of ASCII. -1: it is another entity.
-static int64_t character_of(struct slice entity)
-{
-    static const char *const names[] = {"amp", "lt", "gt", "quot", "apos"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (slice_eq_str(entity, names[i])) {
-            return "&<>\"'"[i];
-        }
-    }
-    int64_t c = -1;
-    if (slice_has_prefix(entity, SLICE_LIT("#x"))) {
-        c = hex_number(slice_skip(entity, 2));
-    } else if (slice_has_prefix(entity, SLICE_LIT("#"))) {
-        c = slice_number_or(slice_skip(entity, 1), INT32_MAX, -1);
-    }
-    return c > 127 ? -1 : c;
-}
-
-struct slice ks3_element(struct slice xml, const char *name, struct arena *mem)
-{
-    struct slice rest = take_element(&xml, name);
-    if (!rest.p) {
-        return SLICE_NULL;
-    }
-    uint8_t *text = arena_alloc(mem, rest.n + 1);
-    size_t n = 0;
-    while (rest.n) {
-        int64_t c = rest.p[0];
-        rest = slice_skip(rest, 1);
-        c = c == '&' ? character_of(slice_cut(&rest, ';')) : c;
-        if (c <= 0) {
-            return SLICE_NULL;
-        }
-        text[n++] = (uint8_t)c;
-    }
-    text[n] = '\0';
-    return slice_of(text, n);
 }
 
 // ---- refusals
@@ -234,7 +104,7 @@ static const struct {
 struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice body,
                                   struct arena *mem)
 {
-    struct slice code = ks3_element(body, "Code", mem);
+    struct slice code = kaws_element(body, "Code", mem);
     struct ks3_refusal r = {.err = status / 100 == 3 || status / 100 == 4 ? ERR_DENIED : ERR_IO};
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
         if (refusals[i].code ? status / 100 == 4 && slice_eq_str(code, refusals[i].code)
@@ -248,17 +118,17 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
     r.blames_clock = r.why && strcmp(r.why, CLOCK) == 0;
     r.is_unsupported = status == 501 || (status == 400 && slice_eq_str(code, "NotImplemented"));
     struct slice region = ks3_header(head, "x-amz-bucket-region");
-    region = region.n ? region : ks3_element(body, "Region", mem);
+    region = region.n ? region : kaws_element(body, "Region", mem);
     if (r.why && strcmp(r.why, REGION) == 0 && region.n) {
         r.why = arena_fmt(mem, "the bucket is in the region %s; set storage.s3.region",
-                          ks3_printable(region, mem));
+                          kaws_printable(region, mem));
     }
-    const char *message = ks3_printable(ks3_element(body, "Message", mem), mem);
+    const char *message = kaws_printable(kaws_element(body, "Message", mem), mem);
     // Amazon names the identity and the right, which may be one for a key of KMS.
     const char *why = r.why && !strstr(message, "not authorized to perform") ? r.why : message;
     r.is_from_store = code.n > 0;
     r.why = arena_fmt(mem, "%s (%d%s%s)", *why ? why : "the store reports an error", status,
-                      code.n ? " " : "", ks3_printable(code, mem));
+                      code.n ? " " : "", kaws_printable(code, mem));
     return r;
 }
 
@@ -266,9 +136,9 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
 
 static bool parse_object(struct slice xml, bool is_encoded, struct arena *mem, struct ks3_object *o)
 {
-    struct slice key = ks3_element(xml, "Key", mem);
+    struct slice key = kaws_element(xml, "Key", mem);
     int64_t size;
-    if (!key.n || !slice_number(take_element(&xml, "Size"), INT64_MAX, &size)) {
+    if (!key.n || !slice_number(kaws_take_element(&xml, "Size"), INT64_MAX, &size)) {
         return false;
     }
     char *name = arena_fmt(mem, "%.*s", SLICE_ARG(key));
@@ -281,22 +151,22 @@ static bool parse_object(struct slice xml, bool is_encoded, struct arena *mem, s
 bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, struct ks3_page *page)
 {
     *page = (struct ks3_page){0};
-    struct slice all = take_until(&xml, "</", "ListBucketResult"), rest = all;
-    struct slice has_more = ks3_element(all, "IsTruncated", mem);
+    struct slice all = kaws_take_until(&xml, "</", "ListBucketResult"), rest = all;
+    struct slice has_more = kaws_element(all, "IsTruncated", mem);
     if (slice_eq_str(has_more, "true")) {
-        page->token = (const char *)ks3_element(all, "NextContinuationToken", mem).p;
+        page->token = (const char *)kaws_element(all, "NextContinuationToken", mem).p;
     }
     if (page->token ? !*page->token : !slice_eq_str(has_more, "false")) {
         return false;
     }
-    while (take_until(&rest, "<", "Contents").p) {
+    while (kaws_take_until(&rest, "<", "Contents").p) {
         page->objects_n++;
     }
     page->objects = arena_alloc(mem, (page->objects_n + 1) * sizeof(*page->objects));
-    bool is_encoded = slice_eq_str(ks3_element(all, "EncodingType", mem), "url");
+    bool is_encoded = slice_eq_str(kaws_element(all, "EncodingType", mem), "url");
     for (size_t i = 0; i < page->objects_n; i++) {
         struct ks3_object *o = &page->objects[i];
-        if (!parse_object(take_element(&all, "Contents"), is_encoded, mem, o) ||
+        if (!parse_object(kaws_take_element(&all, "Contents"), is_encoded, mem, o) ||
             strncmp(o->name, prefix, strlen(prefix)) != 0) {
             return false;
         }
@@ -306,11 +176,11 @@ bool ks3_page_parse(struct slice xml, const char *prefix, struct arena *mem, str
 
 bool ks3_next_upload(struct slice *rest, struct arena *mem, struct ks3_upload *u)
 {
-    for (struct slice xml; (xml = take_element(rest, "Upload")).p;) {
-        u->name = (const char *)ks3_element(xml, "Key", mem).p;
-        u->id = (const char *)ks3_element(xml, "UploadId", mem).p;
+    for (struct slice xml; (xml = kaws_take_element(rest, "Upload")).p;) {
+        u->name = (const char *)kaws_element(xml, "Key", mem).p;
+        u->id = (const char *)kaws_element(xml, "UploadId", mem).p;
         if (u->name && *u->name && u->id && *u->id &&
-            ks3_time_parse(ks3_element(xml, "Initiated", mem), &u->began)) {
+            kaws_time_parse(kaws_element(xml, "Initiated", mem), &u->began)) {
             return true;
         }
     }

@@ -3,21 +3,13 @@
 // Reads the responses of S3. All functions accept any bytes.
 #pragma once
 
-#include "base/arena.h"
+#include "broker/aws/xml.h"
 #include "broker/outbound/bucket/backend.h"
 
 enum { KS3_PAGE_BYTES_MAX = 8 * 1024 * 1024 }; // 1,000 of the longest names, all bytes encoded
 
 // The value of a header in env_fetch.head. Null: it is missing.
 struct slice ks3_header(struct slice head, const char *name);
-// The text of the first element with this name, with its entities decoded. Null: there is none.
-struct slice ks3_element(struct slice xml, const char *name, struct arena *mem);
-bool ks3_has_element(struct slice xml, const char *name); // whole, and perhaps with attributes
-// Text from a server, cut and made fit for a line of the log.
-const char *ks3_printable(struct slice text, struct arena *mem);
-
-// Reads "2030-01-02T03:04:05", with any fraction of a second, and a zone.
-bool ks3_time_parse(struct slice text, struct wall *t);
 // Reads "Wed, 02 Jan 2030 03:04:05 GMT".
 bool ks3_date_parse(struct slice text, struct wall *t);
 

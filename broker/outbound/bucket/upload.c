@@ -106,7 +106,7 @@ static enum err create(struct upload *u)
     r.is_repeatable = true;
     r.fetch.upload.read = kbucket_read_slice;
     enum err e = ks3_request_send(&r);
-    struct slice id = ks3_element(buf_slice(&r.fetch.body), "UploadId", &r.mem);
+    struct slice id = kaws_element(buf_slice(&r.fetch.body), "UploadId", &r.mem);
     if (!e && !id.n) {
         e = kbucket_fail(u->c, ERR_IO, "the response has no id of an upload");
     }
@@ -148,8 +148,8 @@ static enum err complete(struct upload *u)
     r.fetch.stall_ms += (int32_t)(u->body->size / STORED_BYTES_PER_MS);
     be_patient(&r);
     enum err e = ks3_request_send(&r);
-    struct slice etag = ks3_element(buf_slice(&r.fetch.body), "ETag", &r.mem);
-    snprintf(u->c->etag, sizeof(u->c->etag), "%s", ks3_printable(etag, &r.mem));
+    struct slice etag = kaws_element(buf_slice(&r.fetch.body), "ETag", &r.mem);
+    snprintf(u->c->etag, sizeof(u->c->etag), "%s", kaws_printable(etag, &r.mem));
     return ks3_request_fini(&r, e);
 }
 
@@ -324,9 +324,9 @@ static enum err sweep_page(struct sweep *x)
     r.fetch.bytes_max = KS3_PAGE_BYTES_MAX;
     enum err e = ks3_request_send(&r);
     struct slice xml = buf_slice(&r.fetch.body);
-    bool has_more = slice_eq_str(ks3_element(xml, "IsTruncated", &r.mem), "true");
-    x->name = has_more ? (const char *)ks3_element(xml, "NextKeyMarker", &x->mem).p : NULL;
-    x->id = (const char *)ks3_element(xml, "NextUploadIdMarker", &x->mem).p;
+    bool has_more = slice_eq_str(kaws_element(xml, "IsTruncated", &r.mem), "true");
+    x->name = has_more ? (const char *)kaws_element(xml, "NextKeyMarker", &x->mem).p : NULL;
+    x->id = (const char *)kaws_element(xml, "NextUploadIdMarker", &x->mem).p;
     return ks3_request_fini(&r, e ? e : abort_old(x, &r));
 }
 

@@ -92,9 +92,7 @@ static void make_client(struct opening *x)
     const struct ksasl *login = &x->text.set.listeners->sasl;
     const struct kclient_settings *own = &x->text.own;
     x->as.login = login->is_on ? login : NULL;
-    if (login->oauth) {
-        x->as.tokens = kissuer_new_unchecked(x->all->loop, login->oauth, &login->oauth->token);
-    }
+    x->as.tokens = kissuer_new_for(x->all->loop, login);
     x->foreign.stored = x->text.stored;
     x->foreign.exposure = x->text.exposure;
     x->foreign.client = kclient_new(

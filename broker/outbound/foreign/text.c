@@ -6,7 +6,9 @@
 // Any other key is refused, because ignoring it could make a link less safe than it seems.
 #include "broker/outbound/foreign/text.h"
 
+#include "base/slice_text.h"
 #include "broker/auth/sealed.h"
+#include "broker/config/iam.h"
 #include "broker/config/java_option.h"
 #include "broker/config/oauth.h"
 #include "broker/config/roles.h"
@@ -21,7 +23,8 @@ static const char open_keys[] =
     "ssl.keystore.certificate.chain ssl.truststore.type ssl.truststore.certificates "
     "sasl.mechanism sasl.username sasl.kerberos.principal sasl.kerberos.keytab "
     "sasl.kerberos.service.name sasl.oauthbearer.token.endpoint.url sasl.oauthbearer.scope "
-    "sasl.oauthbearer.sub.claim.name sasl.oauthbearer.client.credentials.client.id";
+    "sasl.oauthbearer.sub.claim.name sasl.oauthbearer.client.credentials.client.id "
+    "sasl.login.callback.handler.class sasl.client.callback.handler.class";
 static const char secret_keys[] = "ssl.keystore.key ssl.key.password sasl.jaas.config "
                                   "sasl.password sasl.oauthbearer.client.credentials.client.secret";
 
@@ -76,6 +79,11 @@ static enum err check_protocol(const struct ksettings *s, struct buf *why)
                           (!l->sasl.is_on && slice_has_prefix(g->name.name, SLICE_LIT("sasl."))))) {
             buf_fmt(why, "%s: %s would have no effect, because security.protocol is %s", g->where,
                     g->key, l->protocol);
+            return ERR_INVALID;
+        }
+        if (!l->sasl.iam && slice_ends_with(g->name.name, ".handler.class")) {
+            buf_fmt(why, "%s: a link does not take %s, except with Amazon's handlers", g->where,
+                    g->key);
             return ERR_INVALID;
         }
     }
@@ -138,8 +146,30 @@ static enum err check_oauth(const struct ksettings *file, const struct koauth_se
     return check_allowed(file, ALLOWED_URLS, o->token.key, o->token.url, why);
 }
 
-static enum err check_login(const struct ksettings *file, const struct ksasl *as, struct buf *why)
+// The source names further hosts, so each login checks its own, too.
+static enum err check_iam(struct kforeign_text *t, const struct ksettings *file, struct buf *why)
 {
+    struct kiam_settings *iam = t->set.listeners->sasl.iam;
+    if (!*iam->key_id) {
+        struct slice hosts = option_of(file, KIAM_ALLOWED_HOSTS);
+        iam->allowed_hosts = arena_fmt(&t->set.mem, "%.*s", SLICE_ARG(hosts));
+    }
+    for (size_t i = 0; i < t->own.bootstrap_n; i++) {
+        if (!kiam_allows(iam, t->own.bootstrap[i].host, why)) {
+            return ERR_DENIED;
+        }
+    }
+    t->set.variable = file->variable;
+    t->set.read_file = file->read_file;
+    return kiam_read_machine(&t->set, iam, t->own.bootstrap->host, why);
+}
+
+static enum err check_login(struct kforeign_text *t, const struct ksettings *file, struct buf *why)
+{
+    const struct ksasl *as = &t->set.listeners->sasl;
+    if (as->iam) {
+        return check_iam(t, file, why);
+    }
     if (!as->is_on || as->own_mechanism != KSASL_GSSAPI) {
         return as->oauth ? check_oauth(file, as->oauth, why) : ERR_OK;
     }
@@ -191,7 +221,7 @@ enum err kforeign_text_read(struct kforeign_text *t, struct slice text,
     e = e ? e : kclient_settings_finish(s, &t->own, &warnings, why);
     e = e ? e : check_protocol(s, why);
     e = e || !s->listeners->tls.is_on ? e : check_revocation(file, why);
-    e = e ? e : check_login(file, &s->listeners->sasl, why);
+    e = e ? e : check_login(t, file, why);
     buf_fini(&warnings);
     return e || !has_secret ? e : seal(t, t->stored, file, salt, why);
 }

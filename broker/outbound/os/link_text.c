@@ -6,9 +6,11 @@
 
 #include "base/properties.h"
 #include "base/slice_text.h"
+#include "broker/config/iam.h"
 #include "broker/config/jaas.h"
 #include "broker/config/oauth.h"
 #include "broker/config/tls.h"
+#include "broker/limits.h"
 #include "broker/outbound/os/listeners_tls.h"
 #include "broker/outbound/os/own_client.h"
 #include "os/env_uv.h"
@@ -85,6 +87,23 @@ static bool put_key(struct buf *to, put_fn *put, struct env_stores stores, char 
     return good;
 }
 
+// Stores that were joined from several lists have many issuers twice.
+static void drop_duplicates(STACK_OF(X509) * certs)
+{
+    enum { COMPARED_MAX = 2000 }; // a link cannot hold that many different ones
+    for (int i = 1; i < sk_X509_num(certs) && i < COMPARED_MAX;) {
+        int same = 0;
+        while (same < i && X509_cmp(sk_X509_value(certs, same), sk_X509_value(certs, i)) != 0) {
+            same++;
+        }
+        if (same < i) {
+            X509_free(sk_X509_delete(certs, i));
+        } else {
+            i++;
+        }
+    }
+}
+
 static bool put_issuers(struct buf *to, put_fn *put, const struct env_stores *s, char why[TLS_WHY])
 {
     struct store store;
@@ -93,17 +112,23 @@ static bool put_issuers(struct buf *to, put_fn *put, const struct env_stores *s,
                     : store_read(s->trust_store, s->trust_password, false, &store, why);
     if (good) {
         snprintf(why, TLS_WHY, "%.400s: its issuers cannot be written as PEM", s->trust_store);
+        drop_duplicates(store.certs);
         good = put_pem(to, put, KTLS_ISSUERS, &store);
         store_fini(&store);
     }
     return good;
 }
 
-static bool put_stores(struct buf *to, put_fn *put, const struct ktls *t, struct buf *why)
+static struct env_stores stores_of(const struct ktls *t)
 {
-    char wrong[TLS_WHY];
     struct env_stores stores = ktls_stores(t);
     secure_default_trust(&stores.trust_store, &stores.trust_password);
+    return stores;
+}
+
+static bool put_stores(struct buf *to, put_fn *put, struct env_stores stores, struct buf *why)
+{
+    char wrong[TLS_WHY];
     bool good = (!stores.key_store || put_key(to, put, stores, wrong)) &&
                 (!stores.trust_store || put_issuers(to, put, &stores, wrong));
     if (!good) {
@@ -119,10 +144,16 @@ static bool put_tls(struct buf *to, const struct ktls *t, struct buf *why)
     if (!*t->check_hosts) {
         buf_fmt(to, "ssl.endpoint.identification.algorithm=\n");
     }
-    return put_stores(to, put_line, t, why);
+    return put_stores(to, put_line, stores_of(t), why);
 }
 
 // ---- logins
+
+static bool have_same_issuers(struct env_stores a, struct env_stores b)
+{
+    return a.trust_store && slice_eq(slice_str(a.trust_store), slice_str(b.trust_store)) &&
+           slice_eq(slice_str(a.trust_text), slice_str(b.trust_text));
+}
 
 static bool put_oauth(struct buf *to, struct buf *module, struct ksettings *s, struct buf *why)
 {
@@ -142,13 +173,39 @@ static bool put_oauth(struct buf *to, struct buf *module, struct ksettings *s, s
     put_option(module, "clientSecret",
                slice_str(*s->oauth_client_secret ? s->oauth_client_secret : o->client_secret));
     put_option(module, "scope", slice_str(*s->oauth_scope ? s->oauth_scope : o->scope));
-    return put_stores(module, put_option, &o->tls, why);
+    // Earlier releases lack the option, so it is used only for a store that does not fit twice.
+    struct env_stores stores = stores_of(&o->tls);
+    if (to->n > KLIMIT_LINK_CLIENT_BYTES / 2 && s->listeners->tls.is_on &&
+        have_same_issuers(stores, stores_of(&s->listeners->tls))) {
+        put_option(module, KOAUTH_SAME_TRUST, SLICE_LIT("true"));
+        stores.trust_store = NULL;
+    }
+    return put_stores(module, put_option, stores, why);
+}
+
+// Without options there is no login module, which brokers would have to store as a secret.
+static void put_iam(struct buf *to, const struct ksasl *as)
+{
+    struct buf module = {0};
+    put_line(to, KIAM_HANDLER_KEY, slice_str(as->oauth ? KIAM_TOKEN_HANDLER : ""));
+    buf_fmt(&module, as->oauth ? MODULES "oauthbearer.OAuthBearerLoginModule required"
+                               : KIAM_PACKAGE "IAMLoginModule required");
+    for (size_t i = 0; i < as->iam->options_n; i++) {
+        put_option(&module, (const char *)as->iam->options[i].key.p, as->iam->options[i].value);
+    }
+    buf_put_u8(&module, ';');
+    put_line(to, "sasl.jaas.config", as->iam->options_n ? buf_slice(&module) : SLICE_NULL);
+    buf_fini(&module);
 }
 
 static bool put_login(struct buf *to, struct ksettings *s, struct buf *why)
 {
     const struct ksasl *as = &s->listeners->sasl;
     put_line(to, "sasl.mechanism", slice_str(ksasl_name(as->own_mechanism)));
+    if (as->iam) {
+        put_iam(to, as);
+        return true;
+    }
     if (as->own_mechanism == KSASL_GSSAPI) {
         put_line(to, "sasl.kerberos.principal", slice_str(as->kerberos.principal));
         put_line(to, "sasl.kerberos.keytab", slice_str(as->kerberos.keytab));
@@ -236,6 +293,15 @@ bool klink_text_make(const char *hosts, const char *file, struct buf *text, stru
     }
     bool good = kown_client_finish(c, &own, warnings, why) == ERR_OK &&
                 check_keys(s, warnings, why) && put_all(text, s, &own, why);
+    if (good && text->n > KLIMIT_LINK_CLIENT_BYTES) {
+        buf_fmt(why,
+                "the link's settings have %zu bytes with their certificates, and at most %d fit "
+                "(" KLIMIT_NAME(LINK_CLIENT_BYTES) "); use a trust store with only the source's "
+                                                   "issuers, or none, so that each broker trusts "
+                                                   "those of its system",
+                text->n, KLIMIT_LINK_CLIENT_BYTES);
+        good = false;
+    }
     kown_client_free(&c);
     return good;
 }

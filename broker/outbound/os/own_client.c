@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "broker/auth/auth.h"
+#include "broker/config/iam.h"
 #include "broker/config/kcat_file.h"
 #include "broker/outbound/client/job.h"
 #include "broker/outbound/os/java_options.h"
@@ -166,6 +167,11 @@ static enum err set_up(struct kown_client *c, int32_t timeout_ms)
     struct kclient_settings own;
     struct env *env;
     enum err e = kown_client_finish(c, &own, c->warnings, c->why);
+    if (!e && s->listeners->sasl.iam) {
+        s->variable = getenv;
+        s->read_file = java_options_read_file;
+        e = kiam_read_machine(s, s->listeners->sasl.iam, own.bootstrap->host, c->why);
+    }
     e = e ? e : env_uv_new(LOG_WARN, &env);
     if (e) {
         return e;

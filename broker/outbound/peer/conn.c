@@ -231,6 +231,21 @@ static bool take_response(struct kpeer *p, struct slice frame)
 
 // ---- authentication
 
+// Appends a token or a nonce. False: `to` has the reason for which there is none.
+static bool put_fresh(struct kpeer *p, struct buf *to)
+{
+    const struct kissuer *own = p->as->tokens;
+    if (!own) {
+        kauth_nonce(p->peers->auth, (char *)buf_reserve(to, DIGEST_NONCE));
+        return true;
+    }
+    if (!own->now.hash) {
+        kissuer_explain(own, to);
+        return false;
+    }
+    return kissuer_put_token(own, p->as->login->own_mechanism, target_of(p).host, to);
+}
+
 static void begin_login(void *peer)
 {
     struct kpeer *p = peer;
@@ -238,24 +253,22 @@ static void begin_login(void *peer)
     if (p->closing) {
         return;
     }
-    if (own && !own->now.token.p && own->failures && p->is_quiet) {
-        note_loss(p, KPEER_LOGIN_FAILED, SLICE_LIT("sasl.oauthbearer.token.endpoint.url: "));
-        buf_fmt(&p->why, "%s", own->failure);
-        kpeer_close(p);
-        return;
-    }
-    if (own && !own->now.token.p) {
+    if (own && !own->now.hash && !(kissuer_has_failed(own) && p->is_quiet)) {
         p->token = (struct kissuer_wait){.done = begin_login, .owner = p};
         if (!kissuer_await(own, &p->token)) {
             kpeer_close(p);
         }
         return;
     }
-    char nonce[DIGEST_NONCE];
-    struct buf out = {0};
-    kauth_nonce(p->peers->auth, nonce);
-    ksasl_client_begin(&p->login, p->as->login,
-                       own ? own->now.token : slice_of(nonce, sizeof(nonce)), &out);
+    struct buf fresh = {0}, out = {0};
+    if (!put_fresh(p, &fresh)) {
+        note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&fresh));
+        buf_fini(&fresh);
+        kpeer_close(p);
+        return;
+    }
+    ksasl_client_begin(&p->login, p->as->login, buf_slice(&fresh), &out);
+    buf_fini(&fresh);
     if (p->as->is_outsider &&
         !p->peers->set->is_client) { // another cluster must not stall a broker
         p->login.scram.iterations_max = SCRAM_ITERATIONS_MAX;
@@ -307,6 +320,9 @@ static bool take_login(struct kpeer *p, struct slice frame)
     struct buf out = {0}, why = {0};
     bool ok = ksasl_client_step(&p->login, frame, &out, &why);
     p->is_refused = !ok;
+    if (!ok && p->as->tokens) {
+        kissuer_explain(p->as->tokens, &why);
+    }
     if (!ok) {
         note_loss(p, KPEER_LOGIN_FAILED, buf_slice(&why));
         warn(p, "", "refuses the login of this one: ", buf_slice(&why));

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/outbound/bucket/providers.h"
+#include "broker/aws/providers.h"
 
 #include <strings.h>
 
 #include "base/slice_text.h"
+#include "broker/aws/keys_text.h"
+#include "broker/aws/xml.h"
+#include "broker/base/load_file.h"
 #include "broker/config/aws_profile.h"
-#include "broker/outbound/bucket/keys_text.h"
-#include "broker/outbound/bucket/response.h"
 
 enum {
     TEXT_BYTES_MAX = 1024 * 1024, // of a file or a response
@@ -16,22 +17,26 @@ enum {
 
 // One renewal. A provider returns ERR_NOTFOUND if it is not configured.
 struct inquiry {
-    const struct ks3_providers *p;
+    const struct kaws_providers *p;
     const struct kaws_settings *aws;
-    struct kbucket_call *c;
-    struct ks3_keys *keys;
+    struct env *env;
+    const _Atomic bool *cancel;
+    struct kaws_keys *keys;
     struct buf *why;
     struct buf text; // the last file or response
     int status;      // of that response
     struct arena mem;
 };
 
-void ks3_providers_init(struct ks3_providers *p, const struct kremote_settings *set,
-                        struct arena *mem)
+void kaws_providers_init(struct kaws_providers *p, const struct kremote_settings *set,
+                         struct arena *mem)
 {
     kaws_settings_copy(&p->aws, &set->aws, mem);
     p->file = arena_fmt(mem, "%s", set->credentials_file);
     p->chosen = set->provider;
+    p->if_none = "set storage.aws.access.key.id and storage.aws.secret.access.key, or give the "
+                 "broker a role";
+    p->if_indirect = "use storage.aws.credentials.file";
     p->sts_url = kaws_sts_url(&p->aws, set->region, mem);
     if (*p->aws.key_store && strncmp(set->endpoint, "http:", 5) != 0) {
         p->stores = (struct env_stores){.key_store = p->aws.key_store,
@@ -52,7 +57,7 @@ static enum err accept_keys(struct inquiry *q, bool are_usable, const char *sour
 static enum err load(struct inquiry *q, const char *path)
 {
     buf_clear(&q->text);
-    enum err e = kbucket_load_file(q->c->bucket->env, path, TEXT_BYTES_MAX, &q->text);
+    enum err e = kload_file(q->env, path, TEXT_BYTES_MAX, &q->text);
     if (e) {
         buf_fmt(q->why, "%s cannot be read for credentials: %s", path, err_text(e));
     }
@@ -67,21 +72,20 @@ static const char *trimmed_text(struct inquiry *q)
 
 static enum err ask(struct inquiry *q, const char *service, struct env_fetch *f)
 {
-    struct env *env = q->c->bucket->env;
     struct buf why = {0};
     f->bytes_max = TEXT_BYTES_MAX;
     f->stores = q->p->stores;
-    f->cancel = &q->c->is_cancelled;
-    enum err e = env->ops->fetch(env, f, &why);
+    f->cancel = q->cancel;
+    enum err e = q->env->ops->fetch(q->env, f, &why);
     q->status = f->status;
     if (e) {
         buf_fmt(q->why, "%s gives no credentials: %.*s", service, SLICE_ARG(buf_slice(&why)));
         e = ERR_IO;
     } else if (f->status != 200) {
         // The message is left out, because a service may repeat the token in it.
-        struct slice code = ks3_element(buf_slice(&f->body), "Code", &q->mem);
+        struct slice code = kaws_element(buf_slice(&f->body), "Code", &q->mem);
         buf_fmt(q->why, "%s gives no credentials (%d%s%s)", service, f->status, code.n ? " " : "",
-                ks3_printable(code, &q->mem));
+                kaws_printable(code, &q->mem));
         e = f->status / 100 == 4 && f->status != 429 ? ERR_DENIED : ERR_IO;
     }
     buf_fini(&q->text);
@@ -89,6 +93,13 @@ static enum err ask(struct inquiry *q, const char *service, struct env_fetch *f)
     buf_fini(&f->head);
     buf_fini(&why);
     return e;
+}
+
+static enum err read_nothing(void *ctx, uint64_t at, uint8_t *p, size_t n)
+{
+    (void)ctx, (void)at;
+    memset(p, 0, n);
+    return ERR_OK;
 }
 
 // A proxy would see the credentials, or ask the service of its own machine. The header is left out
@@ -105,10 +116,35 @@ static enum err ask_nearby(struct inquiry *q, const char *service, const char *m
         .url = url,
         .method = method,
         .headers = slice_str(*value ? arena_fmt(&q->mem, "%s: %s\n", header, value) : ""),
-        .upload = {.read = strcmp(method, "PUT") == 0 ? kbucket_read_slice : NULL},
+        .upload = {.read = strcmp(method, "PUT") == 0 ? read_nothing : NULL},
         .timeout_ms = ms ? ms : NEARBY_TIMEOUT_MS,
         .proxy = ""};
     return ask(q, service, &f);
+}
+
+static void put_field(struct buf *form, const char *name, struct slice value)
+{
+    if (value.n) {
+        buf_fmt(form, "&%s=", name);
+        kaws_put_encoded(form, value, false);
+    }
+}
+
+static struct env_fetch sts_request(struct inquiry *q, const char *form)
+{
+    return (struct env_fetch){.url = q->p->sts_url,
+                              .method = "POST",
+                              .form = form,
+                              .proxy = kaws_proxy(q->aws, q->p->sts_url, &q->mem),
+                              .timeout_ms = STS_TIMEOUT_MS};
+}
+
+static enum err ask_sts(struct inquiry *q, const char *service, struct env_fetch *f)
+{
+    enum err e = ask(q, service, f);
+    return e ? e
+             : accept_keys(q, kaws_keys_from_sts(buf_slice(&q->text), q->keys),
+                           "the response of STS");
 }
 
 // ---- the providers
@@ -118,7 +154,7 @@ static enum err from_file(struct inquiry *q)
     const char *path = q->p->file;
     return load(q, path)
                ? ERR_DENIED
-               : accept_keys(q, ks3_keys_from_properties(buf_slice(&q->text), q->keys), path);
+               : accept_keys(q, kaws_keys_from_properties(buf_slice(&q->text), q->keys), path);
 }
 
 static enum err from_properties(struct inquiry *q)
@@ -127,8 +163,8 @@ static enum err from_properties(struct inquiry *q)
         return ERR_NOTFOUND;
     }
     bool ok =
-        ks3_keys_set(q->keys, slice_str(q->aws->property_key_id),
-                     slice_str(q->aws->property_secret_key), slice_str(q->aws->property_token));
+        kaws_keys_set(q->keys, slice_str(q->aws->property_key_id),
+                      slice_str(q->aws->property_secret_key), slice_str(q->aws->property_token));
     return accept_keys(q, ok, "-Daws.accessKeyId and -Daws.secretAccessKey of KAFKA_OPTS");
 }
 
@@ -137,9 +173,9 @@ static enum err from_environment(struct inquiry *q)
     if (!*q->aws->access_key_id) {
         return ERR_NOTFOUND;
     }
-    bool ok = ks3_keys_set(q->keys, slice_trim(slice_str(q->aws->access_key_id)),
-                           slice_trim(slice_str(q->aws->secret_access_key)),
-                           slice_trim(slice_str(q->aws->session_token)));
+    bool ok = kaws_keys_set(q->keys, slice_trim(slice_str(q->aws->access_key_id)),
+                            slice_trim(slice_str(q->aws->secret_access_key)),
+                            slice_trim(slice_str(q->aws->session_token)));
     return accept_keys(q, ok, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
 }
 
@@ -153,23 +189,15 @@ static enum err from_web_identity(struct inquiry *q)
     }
     const char *session = *q->aws->role_session_name ? q->aws->role_session_name : "reeve-broker";
     struct buf form = {0};
-    buf_fmt(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
-    ks3_put_encoded(&form, slice_str(q->aws->role_arn), false);
-    buf_fmt(&form, "&RoleSessionName=");
-    ks3_put_encoded(&form, slice_str(session), false);
-    buf_fmt(&form, "&WebIdentityToken=");
-    ks3_put_encoded(&form, slice_trim(buf_slice(&q->text)), false);
+    buf_fmt(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15");
+    put_field(&form, "RoleArn", slice_str(q->aws->role_arn));
+    put_field(&form, "RoleSessionName", slice_str(session));
+    put_field(&form, "WebIdentityToken", slice_trim(buf_slice(&q->text)));
     buf_put_u8(&form, 0);
-    struct env_fetch f = {.url = q->p->sts_url,
-                          .method = "POST",
-                          .form = (const char *)form.p,
-                          .proxy = kaws_proxy(q->aws, q->p->sts_url, &q->mem),
-                          .timeout_ms = STS_TIMEOUT_MS};
-    enum err e = ask(q, "STS", &f);
+    struct env_fetch f = sts_request(q, (const char *)form.p);
+    enum err e = ask_sts(q, "STS", &f);
     buf_fini(&form);
-    return e ? e
-             : accept_keys(q, ks3_keys_from_sts(buf_slice(&q->text), q->keys),
-                           "the response of STS");
+    return e;
 }
 
 // The chain passes over a profile that says nothing about credentials, such as one with a region.
@@ -190,14 +218,14 @@ static enum err from_profile(struct inquiry *q)
         }
         buf_fmt(&both, KAWS_PROFILE_JOINT);
     }
-    e = e ? ERR_DENIED : ks3_keys_from_profile(buf_slice(&both), name, q->keys);
+    e = e ? ERR_DENIED : kaws_keys_from_profile(buf_slice(&both), name, q->keys);
     bool is_missing = *q->aws->profile && !kaws_profile_exists(buf_slice(&both), name);
     buf_fini(&both);
     if (e == ERR_UNSUPPORTED) {
         buf_fmt(q->why,
                 "the profile %s takes its credentials from a role, a program or a login, which "
-                "is not supported; use storage.aws.credentials.file",
-                name);
+                "is not supported; %s",
+                name, q->p->if_indirect);
         return ERR_DENIED;
     }
     if (e == ERR_MALFORMED || (e == ERR_NOTFOUND && is_missing)) {
@@ -246,7 +274,7 @@ static enum err from_container(struct inquiry *q)
     }
     e = e ? e : ask_nearby(q, service, "GET", url, "authorization", token);
     return e ? e
-             : accept_keys(q, ks3_keys_from_json(buf_slice(&q->text), q->keys),
+             : accept_keys(q, kaws_keys_from_json(buf_slice(&q->text), q->keys),
                            "the response of the container's service");
 }
 
@@ -281,7 +309,7 @@ static enum err from_instance(struct inquiry *q)
     const char *url = arena_fmt(&q->mem, "%s%.*s", roles, (int)strcspn(role, "\r\n"), role);
     e = ask_nearby(q, service, "GET", url, header, token);
     return e ? e
-             : accept_keys(q, ks3_keys_from_json(buf_slice(&q->text), q->keys),
+             : accept_keys(q, kaws_keys_from_json(buf_slice(&q->text), q->keys),
                            "the response of the instance's metadata service");
 }
 
@@ -302,18 +330,78 @@ static enum err from_chain(struct inquiry *q, enum kremote_provider *chosen)
             return e;
         }
     }
-    buf_fmt(q->why,
-            "%sno credentials were found; set storage.aws.access.key.id and "
-            "storage.aws.secret.access.key, or give the broker a role",
-            q->why->n ? ", so " : "");
+    buf_fmt(q->why, "%sno credentials were found; %s", q->why->n ? ", so " : "", q->p->if_none);
     return ERR_DENIED;
 }
 
-enum err ks3_providers_ask(struct ks3_providers *p, struct kbucket_call *c, struct ks3_keys *keys,
-                           struct buf *why)
+enum err kaws_providers_ask(struct kaws_providers *p, struct env *env, const _Atomic bool *cancel,
+                            struct kaws_keys *keys, struct buf *why)
 {
-    struct inquiry q = {.p = p, .aws = &p->aws, .c = c, .keys = keys, .why = why};
+    struct inquiry q = {
+        .p = p, .aws = &p->aws, .env = env, .cancel = cancel, .keys = keys, .why = why};
     enum err e = *p->file ? from_file(&q) : from_chain(&q, &p->chosen);
+    buf_fini(&q.text);
+    arena_fini(&q.mem);
+    return e;
+}
+
+// ---- logins at MSK
+
+static const char *text_of(struct inquiry *q, struct buf *b)
+{
+    const char *text = arena_fmt(&q->mem, "%.*s", SLICE_ARG(buf_slice(b)));
+    buf_clear(b);
+    return text;
+}
+
+// Replaces the keys by those of the role.
+static enum err assume_role(struct inquiry *q, const struct kiam_settings *set, struct wall now)
+{
+    const char *host = strstr(set->sts_url, "://"), *token = q->keys->token;
+    host = host ? host + 3 : set->sts_url;
+    const char *path = host + strcspn(host, "/");
+    char stamp[KAWS_STAMP_MAX];
+    kaws_stamp_fmt(stamp, now);
+    struct buf b = {0};
+    buf_fmt(&b, "Action=AssumeRole&Version=2011-06-15");
+    put_field(&b, "RoleArn", slice_str(set->role_arn));
+    put_field(&b, "RoleSessionName", slice_str(set->session_name));
+    put_field(&b, "ExternalId", slice_str(set->external_id));
+    struct env_fetch f = sts_request(q, text_of(q, &b));
+    buf_fmt(&b, "host: %.*s\nx-amz-date: %s\n", (int)(path - host), host, stamp);
+    if (*token) {
+        buf_fmt(&b, "x-amz-security-token: %s\n", token);
+    }
+    f.headers = slice_str(text_of(q, &b));
+    kaws_put_hash(&b, slice_str(f.form));
+    struct kaws_canonical r = {"POST", *path ? path : "/",     "",   f.headers, text_of(q, &b),
+                               stamp,  set->sts_signed_region, "sts"};
+    kaws_sign(&b, &r, q->keys);
+    f.authorization = text_of(q, &b);
+    buf_fini(&b);
+    return ask_sts(q, "STS, which was asked for the role,", &f);
+}
+
+enum err kaws_providers_ask_iam(const struct kiam_settings *set, enum kremote_provider *chosen,
+                                struct env *env, const _Atomic bool *cancel, struct wall now,
+                                struct kaws_keys *keys, struct buf *why)
+{
+    const struct kaws_settings *aws = &set->aws;
+    struct kaws_providers p = {
+        .sts_url = set->sts_url,
+        .stores = {.key_store = *aws->key_store ? aws->key_store : NULL,
+                   .key_password = aws->key_store_password},
+        .if_none = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the machine a role",
+        .if_indirect = "use awsRoleArn, or keys"};
+    struct inquiry q = {
+        .p = &p, .aws = aws, .env = env, .cancel = cancel, .keys = keys, .why = why};
+    enum err e = !*set->key_id
+                     ? from_chain(&q, chosen)
+                     : accept_keys(&q,
+                                   kaws_keys_set(keys, slice_str(set->key_id),
+                                                 slice_str(set->secret_key), slice_str(set->token)),
+                                   "awsRoleAccessKeyId and awsRoleSecretAccessKey");
+    e = e || !*set->role_arn ? e : assume_role(&q, set, now);
     buf_fini(&q.text);
     arena_fini(&q.mem);
     return e;

@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/outbound/bucket/keys_text.h"
+#include "broker/aws/keys_text.h"
 
 #include <jansson.h>
 
 #include "base/properties.h"
+#include "broker/aws/xml.h"
 #include "broker/config/aws_profile.h"
-#include "broker/outbound/bucket/response.h"
 
 enum { ID, SECRET, TOKEN, PARTS };
 
 // No client takes quotes away, and the store would only say that it does not know the key.
-static bool set_typed(struct ks3_keys *k, const struct slice v[PARTS])
+static bool set_typed(struct kaws_keys *k, const struct slice v[PARTS])
 {
     struct slice id = slice_trim(v[ID]);
     return id.n && id.p[0] != '"' && id.p[0] != '\'' &&
-           ks3_keys_set(k, id, slice_trim(v[SECRET]), slice_trim(v[TOKEN]));
+           kaws_keys_set(k, id, slice_trim(v[SECRET]), slice_trim(v[TOKEN]));
 }
 
-bool ks3_keys_from_properties(struct slice text, struct ks3_keys *k)
+bool kaws_keys_from_properties(struct slice text, struct kaws_keys *k)
 {
     static const char *const names[PARTS] = {"aws.access.key.id", "aws.secret.access.key",
                                              "aws.session.token"};
@@ -45,31 +45,31 @@ static struct slice member(const json_t *object, const char *name)
     return slice_str(json_string_value(json_object_get(object, name)));
 }
 
-bool ks3_keys_from_json(struct slice text, struct ks3_keys *k)
+bool kaws_keys_from_json(struct slice text, struct kaws_keys *k)
 {
     json_t *all = json_loadb((const char *)text.p, text.n, 0, NULL);
     struct slice ends = member(all, "Expiration");
-    bool ok = ks3_keys_set(k, member(all, "AccessKeyId"), member(all, "SecretAccessKey"),
-                           member(all, "Token")) &&
-              (!ends.p || ks3_time_parse(ends, &k->ends));
+    bool ok = kaws_keys_set(k, member(all, "AccessKeyId"), member(all, "SecretAccessKey"),
+                            member(all, "Token")) &&
+              (!ends.p || kaws_time_parse(ends, &k->ends));
     json_decref(all);
     return ok;
 }
 
-bool ks3_keys_from_sts(struct slice xml, struct ks3_keys *k)
+bool kaws_keys_from_sts(struct slice xml, struct kaws_keys *k)
 {
     struct arena mem = {0};
-    bool ok = ks3_keys_set(k, slice_trim(ks3_element(xml, "AccessKeyId", &mem)),
-                           slice_trim(ks3_element(xml, "SecretAccessKey", &mem)),
-                           slice_trim(ks3_element(xml, "SessionToken", &mem))) &&
-              ks3_time_parse(slice_trim(ks3_element(xml, "Expiration", &mem)), &k->ends);
+    bool ok = kaws_keys_set(k, slice_trim(kaws_element(xml, "AccessKeyId", &mem)),
+                            slice_trim(kaws_element(xml, "SecretAccessKey", &mem)),
+                            slice_trim(kaws_element(xml, "SessionToken", &mem))) &&
+              kaws_time_parse(slice_trim(kaws_element(xml, "Expiration", &mem)), &k->ends);
     arena_fini(&mem);
     return ok;
 }
 
 // In the order of Java's ProfileCredentialsUtils, these come before keys. A profile that is not
 // understood would let the chain go on to another identity.
-enum err ks3_keys_from_profile(struct slice text, const char *name, struct ks3_keys *k)
+enum err kaws_keys_from_profile(struct slice text, const char *name, struct kaws_keys *k)
 {
     static const char *const others[] = {"role_arn",      "credential_process", "sso_session",
                                          "sso_role_name", "sso_account_id",     "sso_region",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // libcurl can sign, too, but its result differs between its releases (docs/decisions/0047).
-#include "broker/outbound/bucket/sign.h"
+#include "broker/aws/sign.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -27,7 +27,7 @@ static bool copy_text(char *to, size_t room, struct slice text, bool is_for_head
     return true;
 }
 
-bool ks3_keys_set(struct ks3_keys *k, struct slice id, struct slice secret, struct slice token)
+bool kaws_keys_set(struct kaws_keys *k, struct slice id, struct slice secret, struct slice token)
 {
     k->ends.ms = 0;
     return id.n && secret.n && copy_text(k->id, sizeof(k->id), id, true) &&
@@ -35,14 +35,14 @@ bool ks3_keys_set(struct ks3_keys *k, struct slice id, struct slice secret, stru
            copy_text(k->token, sizeof(k->token), token, true);
 }
 
-void ks3_stamp_fmt(char stamp[KS3_STAMP_MAX], struct wall t)
+void kaws_stamp_fmt(char stamp[KAWS_STAMP_MAX], struct wall t)
 {
     struct calendar c = calendar_of(t);
-    snprintf(stamp, KS3_STAMP_MAX, "%08dT%06dZ", c.year % 10000 * 10000 + c.month * 100 + c.day,
+    snprintf(stamp, KAWS_STAMP_MAX, "%08dT%06dZ", c.year % 10000 * 10000 + c.month * 100 + c.day,
              c.hour * 10000 + c.minute * 100 + c.second);
 }
 
-void ks3_put_encoded(struct buf *to, struct slice text, bool keeps_slashes)
+void kaws_put_encoded(struct buf *to, struct slice text, bool keeps_slashes)
 {
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i], lower = c | 0x20;
@@ -69,7 +69,23 @@ static void hmac(struct slice key, struct slice text, uint8_t to[DIGEST_BYTES])
     memcpy(to, digest, sizeof(digest));
 }
 
-static void hash_request(const struct ks3_canonical *r, struct buf *names, uint8_t to[DIGEST_BYTES])
+void kaws_put_hash(struct buf *to, struct slice payload)
+{
+    uint8_t digest[DIGEST_BYTES];
+    bool ok = EVP_Digest(payload.p, payload.n, digest, NULL, EVP_sha256(), NULL);
+    must(ok);
+    put_hex(to, digest);
+}
+
+static void put_names(struct buf *to, struct slice headers)
+{
+    while (headers.n) {
+        struct slice line = slice_cut(&headers, '\n'), name = slice_cut(&line, ':');
+        buf_fmt(to, "%.*s%s", SLICE_ARG(name), headers.n ? ";" : "");
+    }
+}
+
+static void put_request_hash(struct buf *to, const struct kaws_canonical *r)
 {
     struct buf text = {0};
     buf_fmt(&text, "%s\n%s\n%s\n", r->method, r->path, r->query);
@@ -77,22 +93,32 @@ static void hash_request(const struct ks3_canonical *r, struct buf *names, uint8
         struct slice value = slice_cut(&rest, '\n'), name = slice_cut(&value, ':');
         value = slice_trim(value);
         buf_fmt(&text, "%.*s:%.*s\n", SLICE_ARG(name), SLICE_ARG(value));
-        buf_fmt(names, "%s%.*s", names->n ? ";" : "", SLICE_ARG(name));
     }
-    buf_fmt(&text, "\n%.*s\n%s", SLICE_ARG(buf_slice(names)), r->payload);
-    bool ok = EVP_Digest(text.p, text.n, to, NULL, EVP_sha256(), NULL);
-    must(ok);
+    buf_put_u8(&text, '\n');
+    put_names(&text, r->headers);
+    buf_fmt(&text, "\n%s", r->payload);
+    kaws_put_hash(to, buf_slice(&text));
     buf_fini(&text);
 }
 
-void ks3_sign(struct buf *to, const struct ks3_canonical *r, const struct ks3_keys *k)
+static void put_scope(struct buf *to, const struct kaws_canonical *r)
 {
-    struct buf names = {0}, scope = {0}, text = {0};
+    buf_fmt(to, "%.8s/%s/%s/aws4_request", r->stamp, r->region, r->service);
+}
+
+void kaws_put_credential(struct buf *to, const struct kaws_canonical *r, const struct kaws_keys *k)
+{
+    buf_fmt(to, "%s/", k->id);
+    put_scope(to, r);
+}
+
+void kaws_put_signature(struct buf *to, const struct kaws_canonical *r, const struct kaws_keys *k)
+{
+    struct buf scope = {0}, text = {0};
     uint8_t digest[DIGEST_BYTES], key[DIGEST_BYTES];
-    hash_request(r, &names, digest);
-    buf_fmt(&scope, "%.8s/%s/s3/aws4_request", r->stamp, r->region);
+    put_scope(&scope, r);
     buf_fmt(&text, "AWS4-HMAC-SHA256\n%s\n%.*s\n", r->stamp, SLICE_ARG(buf_slice(&scope)));
-    put_hex(&text, digest);
+    put_request_hash(&text, r);
 
     char secret[sizeof(k->secret) + 4];
     snprintf(secret, sizeof(secret), "AWS4%s", k->secret);
@@ -101,10 +127,17 @@ void ks3_sign(struct buf *to, const struct ks3_canonical *r, const struct ks3_ke
         hmac(by, slice_cut(&rest, '/'), key);
     }
     hmac(by, buf_slice(&text), digest);
-    buf_fmt(to, "AWS4-HMAC-SHA256 Credential=%s/%.*s, SignedHeaders=%.*s, Signature=", k->id,
-            SLICE_ARG(buf_slice(&scope)), SLICE_ARG(buf_slice(&names)));
     put_hex(to, digest);
-    buf_fini(&names);
     buf_fini(&scope);
     buf_fini(&text);
+}
+
+void kaws_sign(struct buf *to, const struct kaws_canonical *r, const struct kaws_keys *k)
+{
+    buf_fmt(to, "AWS4-HMAC-SHA256 Credential=");
+    kaws_put_credential(to, r, k);
+    buf_fmt(to, ", SignedHeaders=");
+    put_names(to, r->headers);
+    buf_fmt(to, ", Signature=");
+    kaws_put_signature(to, r, k);
 }
