@@ -7,8 +7,10 @@
 #include "base/hex.h"
 #include "broker/metadata/metadata.h"
 
-#define STAMP "state"    // its name and since_ms, as in "copying 1700000000000"
-#define SKIP  "skipped." // and the partition. Its value is "<tag> <count> <to>"
+#define STAMP        "state"              // its name and since_ms, as in "copying 1700000000000"
+#define TOMBSTONES   "tombstones.ms"      // a number, or "kept"
+#define SKIP         "skipped."           // and the partition. Its value is "<tag> <count> <to>"
+#define ACKNOWLEDGED SKIP "acknowledged." // the same
 
 // The hexadecimal digits of a cut. Their number is fixed, because each replica looks up its own.
 enum { OFFSET_DIGITS = 16, EPOCH_DIGITS = 8, CUT_DIGITS = OFFSET_DIGITS + EPOCH_DIGITS };
@@ -49,6 +51,9 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
         return (struct klink_conf){0};
     }
     struct slice start = text_of(e, KLINK_START);
+    bool is_archive = slice_eq_str(text_of(e, KLINK_ARCHIVE), "true");
+    bool has_own_retention = is_archive || kentity_value(e, KLINK_SETTING "retention.ms").p ||
+                             kentity_value(e, KLINK_SETTING "retention.bytes").p;
     return (struct klink_conf){.entity = e,
                                .name = slice_skip(e->image->name, strlen(KLINKS_FOLDER)),
                                .client = text_of(e, KLINK_CLIENT),
@@ -60,7 +65,8 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
                                .excluded_groups = text_of(e, KLINK_EXCLUDED_GROUPS),
                                .prefix = text_of(e, KLINK_PREFIX),
                                .source_prefix = text_of(e, KLINK_SOURCE_PREFIX),
-                               .is_archive = slice_eq_str(text_of(e, KLINK_ARCHIVE), "true"),
+                               .is_archive = is_archive,
+                               .has_own_retention = has_own_retention,
                                .start = !start.n                     ? KLINK_START_FIRST
                                         : slice_eq_str(start, "end") ? KLINK_START_END
                                                                      : number_of(start),
@@ -165,6 +171,8 @@ static struct kmirror read_mirror(const struct kentity *e)
                         .starts = kentity_value(e, "starts"),
                         .limits = kentity_value(e, "limits"),
                         .stamp = stamp};
+    struct slice tombstones = text_of(e, TOMBSTONES);
+    m.tombstones_ms = slice_eq_str(tombstones, "kept") ? -1 : number_of(tombstones);
     struct slice own = kentity_value(e, "own"); // earlier releases cut only in a reversal
     m.is_own = own.p ? slice_eq_str(own, "true") : m.cuts.n || slice_eq_str(name, "rewinding");
     for (enum kmirror_state state = KMIRROR_CREATING; state < KMIRROR_STATES; state++) {
@@ -266,11 +274,11 @@ static int64_t tag_of(const struct ktopic *t)
     return be32_get(t->image->id);
 }
 
-struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktopic *t,
-                                 int32_t partition)
+static struct kmirror_skip read_skip(const struct kmetadata *meta, const struct ktopic *t,
+                                     const char *prefix, int32_t partition)
 {
-    char key[32];
-    snprintf(key, sizeof(key), SKIP "%d", partition);
+    char key[48];
+    snprintf(key, sizeof(key), "%s%d", prefix, partition);
     struct slice text = text_of(find(meta, KMIRRORS_FOLDER, t->image->name), key);
     int64_t tag = number_of(ksetting_next_word(&text, ' '));
     int64_t count = number_of(ksetting_next_word(&text, ' '));
@@ -278,13 +286,38 @@ struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktop
                             : (struct kmirror_skip){0};
 }
 
-struct kcluster_setting kmirror_fmt_skip(const struct ktopic *t, int32_t partition,
-                                         struct kmirror_skip skip, struct arena *mem)
+static struct kcluster_setting fmt_skip(const struct ktopic *t, const char *prefix,
+                                        int32_t partition, struct kmirror_skip skip,
+                                        struct arena *mem)
 {
     const char *value = arena_fmt(mem, "%lld %lld %lld", (long long)tag_of(t),
                                   (long long)skip.count, (long long)skip.to);
-    return (struct kcluster_setting){slice_str(arena_fmt(mem, SKIP "%d", partition)),
+    return (struct kcluster_setting){slice_str(arena_fmt(mem, "%s%d", prefix, partition)),
                                      slice_str(value)};
+}
+
+struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktopic *t,
+                                 int32_t partition)
+{
+    return read_skip(meta, t, SKIP, partition);
+}
+
+struct kcluster_setting kmirror_fmt_skip(const struct ktopic *t, int32_t partition,
+                                         struct kmirror_skip skip, struct arena *mem)
+{
+    return fmt_skip(t, SKIP, partition, skip, mem);
+}
+
+int64_t kmirror_acknowledged(const struct kmetadata *meta, const struct ktopic *t,
+                             int32_t partition)
+{
+    return read_skip(meta, t, ACKNOWLEDGED, partition).count;
+}
+
+struct kcluster_setting kmirror_fmt_acknowledged(const struct ktopic *t, int32_t partition,
+                                                 struct kmirror_skip skip, struct arena *mem)
+{
+    return fmt_skip(t, ACKNOWLEDGED, partition, skip, mem);
 }
 
 void kmirror_drop_skips(struct kcluster_change *c, const struct kmetadata *meta, struct slice topic)
@@ -309,6 +342,21 @@ void kmirror_confirm(struct kcluster_change *c, struct slice topic, const struct
     c->expected = (struct kcluster_setting){SLICE_LIT(STAMP), arena_copy(&c->mem, m->stamp)};
 }
 
+static struct kcluster_setting fmt_tombstones(int64_t ms, struct arena *mem)
+{
+    const char *text = ms > 0 ? arena_fmt(mem, "%lld", (long long)ms) : ms ? "kept" : NULL;
+    return (struct kcluster_setting){SLICE_LIT(TOMBSTONES), slice_str(text)};
+}
+
+void kmirror_put_tombstones(struct kcluster_change *c, struct slice topic, const struct kmirror *m)
+{
+    struct kcluster_setting *one = arena_alloc(&c->mem, sizeof(*one));
+    *one = fmt_tombstones(m->tombstones_ms, &c->mem);
+    c->topic.settings = one;
+    c->topic.settings_n = 1;
+    kmirror_confirm(c, topic, m);
+}
+
 void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmirror *m,
                  int64_t now_ms)
 {
@@ -324,6 +372,7 @@ void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmi
         {SLICE_LIT("why"), m->state == KMIRROR_STOPPED ? arena_copy(mem, m->why) : SLICE_NULL},
         {SLICE_LIT("cuts"), arena_copy(mem, m->cuts)},
         {SLICE_LIT("end.cuts"), arena_copy(mem, m->end_cuts)},
+        fmt_tombstones(m->tombstones_ms, mem),
         {SLICE_LIT("starts"), arena_copy(mem, m->starts)},
         {SLICE_LIT("limits"),
          m->state == KMIRROR_REWINDING ? arena_copy(mem, m->limits) : SLICE_NULL},

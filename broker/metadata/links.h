@@ -50,7 +50,8 @@ enum klink_action { // on the wire
     KLINK_FAILOVER,
     KLINK_REVERSE,
     KLINK_DELETE,
-    KLINK_RESTORE // mirrors that have ended discard what was written since, and follow again
+    KLINK_RESTORE,    // mirrors that have ended discard what was written since, and follow again
+    KLINK_ACKNOWLEDGE // the offsets that mirrors have skipped no longer count
 };
 
 enum { KLINK_DRY_RUN = 64 };
@@ -87,7 +88,8 @@ struct klink_conf {
     // changes. A reversal swaps them.
     struct slice prefix, source_prefix;
     bool copies_acls, is_paused;
-    bool is_archive; // nothing at the source shortens its mirrors
+    bool is_archive;        // nothing at the source shortens its mirrors
+    bool has_own_retention; // as an archive, or by its settings
     int64_t rate, replicas;
     int64_t start; // of new mirrors: a time, or KLINK_START_...
 };
@@ -105,6 +107,8 @@ struct kmirror {
     struct slice limits; // REWINDING: a log that ends beyond its limit is not cut
     // The topic was this cluster's own before a reversal. It keeps its settings and its start.
     bool is_own;
+    // So long the source keeps a tombstone. 0: not known; -1: it removes none.
+    int64_t tombstones_ms;
     struct slice stamp; // for kmirror_put()
 };
 
@@ -158,6 +162,11 @@ struct kmirror_skip kmirror_skip(const struct kmetadata *meta, const struct ktop
 // The setting that stores it, in a change of kmirror_confirm().
 struct kcluster_setting kmirror_fmt_skip(const struct ktopic *t, int32_t partition,
                                          struct kmirror_skip skip, struct arena *mem);
+// How many of them a user has acknowledged, and the setting that stores this.
+int64_t kmirror_acknowledged(const struct kmetadata *meta, const struct ktopic *t,
+                             int32_t partition);
+struct kcluster_setting kmirror_fmt_acknowledged(const struct ktopic *t, int32_t partition,
+                                                 struct kmirror_skip skip, struct arena *mem);
 // Lets a change of kmirror_put() remove those of all partitions.
 void kmirror_drop_skips(struct kcluster_change *c, const struct kmetadata *meta,
                         struct slice topic);
@@ -166,5 +175,7 @@ void kmirror_drop_skips(struct kcluster_change *c, const struct kmetadata *meta,
 // m->stamp. It stores *m with a later since_ms, or deletes the mirror if the state is NONE.
 void kmirror_put(struct kcluster_change *c, struct slice topic, const struct kmirror *m,
                  int64_t now_ms);
+// The same for m->tombstones_ms alone.
+void kmirror_put_tombstones(struct kcluster_change *c, struct slice topic, const struct kmirror *m);
 // The same without an effect. Its success shows that the state is not out of date.
 void kmirror_confirm(struct kcluster_change *c, struct slice topic, const struct kmirror *m);

@@ -261,7 +261,8 @@ static int change(struct kshell *k, enum klink_action action, const char *done, 
     if (!q.only_n) {
         out_printf(&k->out, "%s link %s\n", done, kshell_text(k, q.name));
     } else if (!r->topics_n) {
-        out_note(&k->out, "none of these mirrors has stopped");
+        out_note(&k->out, "none of these mirrors has %s",
+                 action == KLINK_ACKNOWLEDGE ? "a new gap" : "stopped");
     }
     for (int32_t i = 0; each && i < r->topics_n; i++) {
         out_printf(&k->out, "%s topic %s\n", each, kshell_text(k, r->topics[i]));
@@ -298,6 +299,11 @@ int kcmd_link_pause(struct kshell *k)
 int kcmd_link_resume(struct kshell *k)
 {
     return change(k, KLINK_RESUME, "resumed", "retrying");
+}
+
+int kcmd_link_acknowledge(struct kshell *k)
+{
+    return change(k, KLINK_ACKNOWLEDGE, "acknowledged the gaps of", "acknowledged the gaps of");
 }
 
 int kcmd_link_delete(struct kshell *k)

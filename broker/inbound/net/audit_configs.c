@@ -198,10 +198,12 @@ static void note_number(struct krequest *r, const char *key, bool existed, int64
 void kaudit_alter_link(struct krequest *r, const struct alter_link_request *q)
 {
     static const char *const verbs[] = {
-        [KLINK_CREATE] = "creates",   [KLINK_ALTER] = "changes",    [KLINK_PAUSE] = "pauses",
-        [KLINK_RESUME] = "resumes",   [KLINK_PROMOTE] = "promotes", [KLINK_FAILOVER] = "fails over",
-        [KLINK_REVERSE] = "reverses", [KLINK_DELETE] = "deletes",   [KLINK_RESTORE] = "restores"};
-    if (q->action < KLINK_CREATE || q->action > KLINK_RESTORE) { // also a dry run
+        [KLINK_CREATE] = "creates",   [KLINK_ALTER] = "changes",
+        [KLINK_PAUSE] = "pauses",     [KLINK_RESUME] = "resumes",
+        [KLINK_PROMOTE] = "promotes", [KLINK_FAILOVER] = "fails over",
+        [KLINK_REVERSE] = "reverses", [KLINK_DELETE] = "deletes",
+        [KLINK_RESTORE] = "restores", [KLINK_ACKNOWLEDGE] = "acknowledges the gaps of"};
+    if (q->action < KLINK_CREATE || q->action > KLINK_ACKNOWLEDGE) { // also a dry run
         return;
     }
     struct klink_conf was = klink_conf_get(kaudit_metadata(r), q->name);

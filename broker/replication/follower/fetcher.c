@@ -380,10 +380,11 @@ static void put_due(struct kfetcher *f, struct fetch_request *q)
         }
         q->topics[q->topics_n - 1].partitions_n++;
         int64_t offset = p->condition.is_paused ? PLOG_OFFSET_MAX : p->core.log.end;
+        int32_t last_epoch = p->follow.lacks_epochs ? p->core.epoch : p->log.state.leader_epoch;
         *to = (struct fetch_request_partition){.partition = p->index,
                                                .current_leader_epoch = p->core.epoch,
                                                .fetch_offset = offset,
-                                               .last_fetched_epoch = p->log.state.leader_epoch,
+                                               .last_fetched_epoch = last_epoch,
                                                .log_start_offset = p->core.log.start,
                                                .partition_max_bytes =
                                                    (int32_t)f->rm->set->replica_partition_max};

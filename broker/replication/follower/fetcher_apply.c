@@ -122,6 +122,15 @@ static bool would_wait(const struct kreplica *p)
            (p->topic->conf.flush_messages != INT64_MAX && kstore_deletes(&p->log));
 }
 
+// Earlier releases have stored a source's messages of formats 0 and 1 as they came. These have no
+// epoch, so the leader would take them for the rest of an earlier one, and have them cut again.
+static bool lacks_epochs(const struct kreplica *p, struct slice records)
+{
+    struct kbatch b;
+    return kbatch_peek(records, &b) == ERR_OK && b.magic < KBATCH_MAGIC &&
+           p->log.state.leader_epoch >= 0 && kmirror_of(p->rm->meta, p->topic).state;
+}
+
 // The partition's core takes the high watermark, and asks for the append.
 static void receive(struct kreplica *p, const struct kfollow_fetched *r, struct slice records)
 {
@@ -133,6 +142,7 @@ static void receive(struct kreplica *p, const struct kfollow_fetched *r, struct 
     p->follow.fetcher->records = records;
     p->follow.fetcher->gap = r->batches.gap;
     p->follow.leader_start = r->start;
+    p->follow.lacks_epochs = records.n ? lacks_epochs(p, records) : p->follow.lacks_epochs;
     kfetcher_on_high_watermark(p, r->high_watermark);
     kreplica_step(p, (struct kpart_event){.type = KPART_RECEIVED,
                                           .received = {.epoch = p->core.epoch,

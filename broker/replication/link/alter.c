@@ -201,6 +201,17 @@ static void resume(struct kalteration *x)
     kalteration_commit(x, (struct kconfig){&key, !x->job.only_n});
 }
 
+static void acknowledge(struct kalteration *x)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < x->topics_n && !x->is_dry_run; i++) {
+        if (klink_acknowledge(&x->job, x->topics[i])) {
+            x->topics[n++] = x->topics[i];
+        }
+    }
+    x->topics_n = n;
+}
+
 // Returns a partition with a replica that may not have cut its log yet, or -1.
 static int32_t find_uncut(const struct kmetadata *meta, struct slice topic, const struct kmirror *m)
 {
@@ -257,6 +268,8 @@ static void act(struct ktask *t)
         return;
     } else if (action == KLINK_RESUME) {
         resume(x);
+    } else if (action == KLINK_ACKNOWLEDGE) {
+        acknowledge(x);
     } else if (action == KLINK_PROMOTE) {
         kalteration_promote(x);
     } else if (action == KLINK_FAILOVER) {
@@ -356,7 +369,7 @@ bool kalter_link_begin(struct kkeeper *k, struct kalter_link *op)
         return refuse(op, KERR_INVALID_REQUEST,
                       "the name of a link has 1 to 249 letters, digits, '.', '_' and '-'");
     }
-    if (q->action < KLINK_CREATE || (q->action & ~KLINK_DRY_RUN) > KLINK_RESTORE ||
+    if (q->action < KLINK_CREATE || (q->action & ~KLINK_DRY_RUN) > KLINK_ACKNOWLEDGE ||
         q->only_n > KLIMIT_REQUEST_NEW_TOPICS) {
         return refuse(op, KERR_INVALID_REQUEST, "the action is unknown, or names too many topics");
     }

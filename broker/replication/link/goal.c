@@ -72,6 +72,7 @@ static enum klink_step follow(const struct klink_goal *g, struct slice link,
                           .starts = applies ? m->starts : SLICE_NULL,
                           .limits = g->limits,
                           .is_own = g->is_own,
+                          .tombstones_ms = applies && !g->is_own ? m->tombstones_ms : 0,
                           .stamp = m->stamp};
     return KLINK_STEP_PUT;
 }

@@ -196,6 +196,32 @@ struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
     return send_change(j, change);
 }
 
+bool klink_acknowledge(struct klink_job *j, struct slice topic)
+{
+    const struct kmetadata *meta = j->keeper->meta;
+    const struct ktopic *t = ktopics_get(&meta->topics, topic);
+    struct kcluster_change *change = NULL;
+    struct kcluster_setting *all = NULL;
+    for (int32_t i = 0; i < t->image->partitions_n; i++) {
+        struct kmirror_skip skip = kmirror_skip(meta, t, i);
+        if (skip.count <= kmirror_acknowledged(meta, t, i)) {
+            continue;
+        }
+        if (!change) {
+            change = kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+            all = arena_alloc(&change->mem, (size_t)t->image->partitions_n * sizeof(*all));
+            change->topic.settings = all;
+        }
+        all[change->topic.settings_n++] = kmirror_fmt_acknowledged(t, i, skip, &change->mem);
+    }
+    if (change) {
+        struct kmirror m = kmirror_of(meta, t);
+        kmirror_confirm(change, topic, &m);
+        send_change(j, change);
+    }
+    return change;
+}
+
 void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirror m)
 {
     struct kcluster_change *change =

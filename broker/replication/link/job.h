@@ -80,6 +80,8 @@ bool klink_concerns(const struct klink_job *j, struct slice mirror); // see `onl
 
 struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
                                      const struct kmirror *m);
+// Returns false if the mirror has skipped no offsets since the last time.
+bool klink_acknowledge(struct klink_job *j, struct slice topic);
 // Removes a mirror unless its topic is stored, which this broker may not have seen yet.
 void klink_remove_leftover(struct klink_job *j, struct slice topic, struct kmirror m);
 // Changes keys of the link, if its source is this cluster. Null: there must be no such link.

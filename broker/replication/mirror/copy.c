@@ -35,6 +35,8 @@ void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m)
                         .state = m->state,
                         .since_ms = m->since_ms,
                         .settled = -1,
+                        .is_own = m->is_own,
+                        .tombstones_ms = m->tombstones_ms,
                         .source_start = -1,
                         .source_end = -1,
                         .synced_ms = s->all->env->wall.ms};
@@ -195,18 +197,19 @@ static void on_error(struct kcopy *c, int16_t error)
     }
 }
 
-// After delete.retention.ms, compaction may have removed tombstones and markers of records that the
+// After the source's delete.retention.ms, compaction may have removed tombstones and markers of records that the
 // mirror has. A link that lags by so much misses them like one that pauses.
 static void guard_pause(struct kcopy *c, int64_t source_end)
 {
     const struct kmirrors *all = c->source->all;
-    const struct ktopic_conf *conf = &c->replica->topic->conf;
+    const struct ktopic_conf *own = &c->replica->topic->conf;
+    int64_t own_ms = own->cleanup & KCLEANUP_COMPACT ? own->delete_retention_ms : -1;
+    int64_t kept_ms = c->tombstones_ms ? c->tombstones_ms : own_ms;
     int64_t pause_ms = all->env->wall.ms - c->heard_ms;
     int64_t lag_ms = all->env->wall.ms - (c->synced_ms > c->since_ms ? c->synced_ms : c->since_ms);
-    bool has_paused = pause_ms > PAUSE_MIN_MS && pause_ms > conf->delete_retention_ms;
-    bool lags = lag_ms > LAG_MIN_SYNCS * (int64_t)all->set->link_sync_ms &&
-                lag_ms > conf->delete_retention_ms;
-    if ((conf->cleanup & KCLEANUP_COMPACT) && c->history.has_last && (has_paused || lags)) {
+    bool has_paused = pause_ms > PAUSE_MIN_MS && pause_ms > kept_ms;
+    bool lags = lag_ms > LAG_MIN_SYNCS * (int64_t)all->set->link_sync_ms && lag_ms > kept_ms;
+    if (kept_ms >= 0 && c->history.has_last && (has_paused || lags)) {
         c->history.guarded_end = source_end;
     }
 }
@@ -303,7 +306,7 @@ void kcopy_on_refused(struct kcopy *c, int16_t error)
     c->is_prepared = false;
     c->replica->hole_end = 0;
     c->history.next = c->replica->core.log.end;
-    if (error == KERR_CONCURRENT_TRANSACTIONS && !c->source->follows_start) {
+    if (error == KERR_CONCURRENT_TRANSACTIONS && !kcopy_follows_start(c)) {
         kcopy_stop(c, "the source has deleted what follows an open transaction");
     } else {
         kcopy_retry(c, "%s", refusal_of(error));

@@ -39,6 +39,13 @@ static void put_settled(const struct kcopy *c, struct describe_links_partition *
     }
 }
 
+static int64_t count_skipped(const struct kcopy *c)
+{
+    const struct kreplica *p = c->replica;
+    int64_t known = c->skip.count ? kmirror_acknowledged(p->rm->meta, p->topic, p->index) : 0;
+    return known < c->skip.count ? c->skip.count - known : 0;
+}
+
 struct describe_links_partition kmirrors_describe_partition(const struct kreplica *p)
 {
     const struct kcopy *c = p->copy;
@@ -46,7 +53,7 @@ struct describe_links_partition kmirrors_describe_partition(const struct kreplic
                                           .end = p->core.high_watermark,
                                           .source_end = c->source_end,
                                           .lag_ms = lag_ms_of(c),
-                                          .skipped = c->skip.count,
+                                          .skipped = count_skipped(c),
                                           .trouble = slice_str(c->trouble)};
     put_settled(c, &to);
     return to;

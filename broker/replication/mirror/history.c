@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/replication/mirror/history.h"
 
+#include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/filler.h"
 
-enum { CONTROL_KEY_BYTES = 4 }; // a version and a type
+enum {
+    CONTROL_KEY_BYTES = 4, // a version and a type
+    OLD_ATTRIBUTES_AT = 17 // in a message of format 0 or 1
+};
 
 static bool must_compare(const struct khistory *h)
 {
@@ -49,10 +53,35 @@ static bool is_later(const struct kbatch *part, const struct kbatch *whole)
            part->max_timestamp > whole->max_timestamp;
 }
 
+// One side has a message of format 0 or 1, and the other one the batch that a mirror has made of
+// it. Only `theirs` has its bytes. It is not decompressed, which could take long.
+static bool is_converted(const struct kbatch *ours, const struct kbatch *theirs)
+{
+    if (kbatch_last_offset(ours) != kbatch_last_offset(theirs)) {
+        return false;
+    }
+    if (kbatch_is_empty(ours) || kbatch_is_empty(theirs)) {
+        return true;
+    }
+    if (theirs->magic == KBATCH_MAGIC || (theirs->bytes.p[OLD_ATTRIBUTES_AT] & KBATCH_CODEC_MASK) ||
+        (ours->attributes & KBATCH_DELETE_HORIZON)) {
+        return !is_later(theirs, ours);
+    }
+    struct buf made = {0};
+    struct kbatch b;
+    bool is =
+        !plog_upgrade(theirs, &made) && !kbatch_peek(buf_slice(&made), &b) && b.crc == ours->crc;
+    buf_fini(&made);
+    return is;
+}
+
 // Compaction, at either side, keeps the offsets of a batch and its producer. It may empty the
 // producer's fields together with the batch.
 static bool is_same(const struct kbatch *ours, const struct kbatch *theirs)
 {
+    if ((ours->magic == KBATCH_MAGIC) != (theirs->magic == KBATCH_MAGIC)) {
+        return is_converted(ours, theirs);
+    }
     if (ours->base_offset != theirs->base_offset || ours->last_delta != theirs->last_delta) {
         return false;
     }

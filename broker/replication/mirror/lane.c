@@ -4,15 +4,20 @@
 // fetches the next response while the last one is appended and replicated, and no further. So the
 // ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
 // only so much.
+//
+// A source without sessions gets all partitions in each request. If they do not fit, they take turns.
 #include "base/mem.h"
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
 
 enum {
-    LANES = 8, // for each broker
-    VERSION_SESSIONS = 7,
+    LANES = 8,                 // for each broker
+    VERSION_BATCHES = 4,       // earlier ones hide transactions and headers
+    REQUEST_BYTES = 256 << 10, // Azure Event Hubs takes 1 MB
+    ENTRY_BYTES = 48,          // at most, of a partition and its topic without the name
     WAIT_MS = 500,
+    TURN_MS = 20,       // the wait while other partitions are due
     TIMEOUT_MS = 15000, // without a byte
     FAST_MS = 500,      // a full response that takes less time is followed by a much larger one
     SLOW_MS = 2000,     // a response that takes longer is followed by a smaller one
@@ -137,11 +142,10 @@ static size_t take_records(struct klane *l, const struct fetch_response *r)
     }
     for (const struct fetch_response_topic *t = r->responses; t < r->responses + r->responses_n;
          t++) {
+        const struct ktopic *own = ksource_topic(l->source, t->topic, &l->task.mem);
         for (const struct fetch_response_partition *x = t->partitions;
              x < t->partitions + t->partitions_n; x++) {
-            const struct kreplica *p =
-                kreplica_get(l->source->all->replicas, t->topic, x->partition_index);
-            struct kcopy *c = p && p->copy && p->copy->queue == &l->requested ? p->copy : NULL;
+            struct kcopy *c = kcopy_find(own, x->partition_index, &l->requested);
             struct buf filler = {0};
             struct slice fresh = c ? kcopy_on_fetched(c, x, &filler) : SLICE_NULL;
             if (fresh.n) {
@@ -235,10 +239,14 @@ static void put_due(struct klane *l, struct fetch_request *q)
     }
     struct fetch_request_partition *to = KTASK_ARRAY(&l->task, fetch_request_partition, n);
     q->topics = KTASK_ARRAY(&l->task, fetch_request_topic, n);
-    for (const struct ktopic *last = NULL; (c = TAILQ_FIRST(&l->due)); to++) {
+    size_t bytes = 0;
+    for (const struct ktopic *last = NULL; bytes < REQUEST_BYTES && (c = TAILQ_FIRST(&l->due));
+         to++) {
+        bytes += ENTRY_BYTES;
         if (c->replica->topic != last) {
             last = c->replica->topic;
-            q->topics[q->topics_n].topic = arena_copy(&l->task.mem, last->image->name);
+            q->topics[q->topics_n].topic = kcopy_source_name(c, &l->task.mem);
+            bytes += q->topics[q->topics_n].topic.n;
             q->topics[q->topics_n++].partitions = to;
         }
         q->topics[q->topics_n - 1].partitions_n++;
@@ -249,12 +257,13 @@ static void put_due(struct klane *l, struct fetch_request *q)
         to->partition_max_bytes = q->max_bytes;
         kcopy_move(c, &l->requested);
     }
+    l->is_partial = !TAILQ_EMPTY(&l->due);
 }
 
 // A request that names all partitions has those first that have waited longest.
 static void begin_session(struct klane *l)
 {
-    for (struct kcopy *c; (c = TAILQ_FIRST(&l->due));) {
+    for (struct kcopy *c; !l->is_partial && (c = TAILQ_FIRST(&l->due));) {
         kcopy_move(c, &l->requested);
     }
     for (struct kcopy *c; (c = TAILQ_FIRST(&l->requested));) {
@@ -274,16 +283,16 @@ static void send_fetch(struct klane *l)
     l->task.done = on_response;
     l->task.owner = l;
     struct fetch_request *q = KTASK_NEW(&l->task, fetch_request);
-    q->max_wait_ms = WAIT_MS;
     q->min_bytes = 1;
     q->max_bytes = choose_max_bytes(l);
     q->session_id = l->session_id;
     q->session_epoch = l->session_epoch;
     q->rack_id = SLICE_LIT("");
     put_due(l, q);
+    q->max_wait_ms = l->is_partial ? TURN_MS : WAIT_MS;
     l->sent = l->source->all->env->now;
     l->call = ktask_send(&l->task, kto_node(l->node), KAPI_fetch, q);
-    l->call->version_min = VERSION_SESSIONS;
+    l->call->version_min = VERSION_BATCHES;
     l->call->timeout_ms = TIMEOUT_MS;
     l->call->retry_ms = 0;
     l->call->keeps = &l->in;

@@ -4,9 +4,10 @@
 #include "broker/replication/mirror/parts.h"
 
 enum {
-    LEADERLESS_MS = 1000, // so long a partition without a leader may hold up the others
-    OTHERS_MS = 2000,     // the same for a further broker that does not respond
-    OTHERS_MAX = 4        // in one lookup
+    LEADERLESS_MS = 1000,  // so long a partition without a leader may hold up the others
+    OTHERS_MS = 2000,      // the same for a further broker that does not respond
+    OTHERS_MAX = 4,        // in one lookup
+    VERSION_ONE_OFFSET = 1 // of ListOffsets
 };
 
 static void move_all(struct kcopies *from, struct kcopies *to)
@@ -33,13 +34,6 @@ static int32_t count(const struct kcopies *all)
     return n;
 }
 
-static struct kcopy *find(const struct ksource *s, struct slice topic, int32_t index,
-                          const struct kcopies *in)
-{
-    const struct kreplica *p = topic.p ? kreplica_get(s->all->replicas, topic, index) : NULL;
-    return p && p->copy && p->copy->queue == in ? p->copy : NULL;
-}
-
 // ---- leaders
 
 static bool is_other_topic(const struct ksource *s, const struct ktopic *own,
@@ -62,10 +56,10 @@ static void place(struct kcopy *c, const struct metadata_response_partition *x)
 
 static void take_topic(struct ksource *s, const struct metadata_response_topic *t)
 {
-    const struct ktopic *own = t->name.p ? ktopics_get(&s->all->meta->topics, t->name) : NULL;
+    const struct ktopic *own = ksource_topic(s, t->name, &s->lookup.mem);
     bool is_other = is_other_topic(s, own, t);
     for (int32_t i = 0; own && (t->error_code || is_other) && i < own->replicas_n; i++) {
-        struct kcopy *c = find(s, t->name, i, &s->asking);
+        struct kcopy *c = kcopy_find(own, i, &s->asking);
         if (c && t->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
             kcopy_retry(c, "no ACL at the source allows the link's user to Describe this topic");
         } else if (c && t->error_code) {
@@ -76,7 +70,7 @@ static void take_topic(struct ksource *s, const struct metadata_response_topic *
     }
     for (int32_t i = 0; i < t->partitions_n; i++) {
         const struct metadata_response_partition *x = &t->partitions[i];
-        struct kcopy *c = find(s, t->name, x->partition_index, &s->asking);
+        struct kcopy *c = kcopy_find(own, x->partition_index, &s->asking);
         if (c) {
             place(c, x);
         }
@@ -87,11 +81,12 @@ static void take_later_leaders(struct ksource *s, const struct metadata_response
 {
     for (int32_t i = 0; r && slice_eq(r->cluster_id, s->cluster_id) && i < r->topics_n; i++) {
         const struct metadata_response_topic *t = &r->topics[i];
+        const struct ktopic *own = ksource_topic(s, t->name, &s->lookup.mem);
         for (int32_t k = 0; k < t->partitions_n; k++) {
             const struct metadata_response_partition *x = &t->partitions[k];
-            struct kcopy *c = find(s, t->name, x->partition_index, &s->asking);
+            struct kcopy *c = kcopy_find(own, x->partition_index, &s->asking);
             if (c && c->doubted.ns && x->leader_epoch > c->leader_epoch &&
-                !is_other_topic(s, c->replica->topic, t)) {
+                !is_other_topic(s, own, t)) {
                 place(c, x);
             }
         }
@@ -143,10 +138,10 @@ static void ask_for_leaders(struct ksource *s)
     knames_init(&seen, s->all->env->seed);
     const struct kcopy *c;
     TAILQ_FOREACH (c, &s->asking, in_queue) {
-        struct slice name = c->replica->topic->image->name;
-        if (!knames_get(&seen, name)) {
+        struct slice name = kcopy_source_name(c, &t->mem);
+        if (name.p && !knames_get(&seen, name)) {
             struct kname *x = arena_zalloc(&t->mem, sizeof(*x));
-            q->topics[q->topics_n++].name = x->name = arena_copy(&t->mem, name);
+            q->topics[q->topics_n++].name = x->name = name;
             knames_put(&seen, x);
         }
         if (c->doubted.ns) {
@@ -163,9 +158,10 @@ static void take_starts(struct ksource *s)
 {
     const struct list_offsets_response *r = s->starts->response;
     for (int32_t i = 0; r && i < r->topics_n; i++) {
+        const struct ktopic *own = ksource_topic(s, r->topics[i].name, &s->lookup.mem);
         for (int32_t k = 0; k < r->topics[i].partitions_n; k++) {
             const struct list_offsets_response_partition *x = &r->topics[i].partitions[k];
-            struct kcopy *c = find(s, r->topics[i].name, x->partition_index, &s->seeking);
+            struct kcopy *c = kcopy_find(own, x->partition_index, &s->seeking);
             if (c && !x->error_code && x->offset >= 0 && x->offset <= PLOG_OFFSET_MAX) {
                 kcopy_on_start(c, x->offset);
             }
@@ -186,9 +182,9 @@ static void ask_for_starts(struct ksource *s)
     q->topics = KTASK_ARRAY(t, list_offsets_request_topic, n);
     const struct kcopy *c;
     TAILQ_FOREACH (c, &s->seeking, in_queue) {
-        struct slice name = c->replica->topic->image->name;
+        struct slice name = kcopy_source_name(c, &t->mem);
         if (!q->topics_n || !slice_eq(q->topics[q->topics_n - 1].name, name)) {
-            q->topics[q->topics_n].name = arena_copy(&t->mem, name);
+            q->topics[q->topics_n].name = name;
             q->topics[q->topics_n++].partitions = to;
         }
         q->topics[q->topics_n - 1].partitions_n++;
@@ -197,6 +193,7 @@ static void ask_for_starts(struct ksource *s)
         to++->timestamp = PLOG_EARLIEST;
     }
     s->starts = ktask_send_to_leaders(t, KAPI_list_offsets, q);
+    s->starts->version_min = VERSION_ONE_OFFSET;
     s->starts->retry_ms = LEADERLESS_MS;
 }
 

@@ -20,14 +20,12 @@ static void interrupt_lane(struct klane *l)
     }
 }
 
-// A mirror with a retention of its own keeps what the source deletes.
 static void configure(struct ksource *s, const struct klink_conf *conf)
 {
     struct klane *l;
     s->is_paused = conf->is_paused;
     s->rate.rate = (double)conf->rate;
-    s->follows_start = !kentity_value(conf->entity, KLINK_SETTING "retention.ms").p &&
-                       !kentity_value(conf->entity, KLINK_SETTING "retention.bytes").p;
+    s->has_own_retention = conf->has_own_retention;
     LIST_FOREACH (l, &s->lanes, link) {
         if (s->is_paused) {
             interrupt_lane(l);
@@ -44,6 +42,24 @@ struct ksource *ksource_find(const struct kmirrors *all, struct slice name)
     return s;
 }
 
+const struct ktopic *ksource_topic(const struct ksource *s, struct slice name, struct arena *mem)
+{
+    struct slice own = klink_own_name(&s->names, name, mem);
+    return own.p ? ktopics_get(&s->all->meta->topics, own) : NULL;
+}
+
+struct slice kcopy_source_name(const struct kcopy *c, struct arena *mem)
+{
+    return arena_copy(mem,
+                      klink_source_name(&c->source->names, c->replica->topic->image->name, mem));
+}
+
+struct kcopy *kcopy_find(const struct ktopic *t, int32_t index, const struct kcopies *in)
+{
+    const struct kreplica *p = t && index >= 0 && index < t->replicas_n ? t->replicas[index] : NULL;
+    return p && p->copy && p->copy->queue == in ? p->copy : NULL;
+}
+
 static struct ksource *new_source(struct kmirrors *all, const struct klink_conf *conf)
 {
     struct ksource *s = mem_alloc(sizeof(*s));
@@ -51,6 +67,8 @@ static struct ksource *new_source(struct kmirrors *all, const struct klink_conf 
                           .name = ktext_keep(conf->name),
                           .client = ktext_keep(conf->client),
                           .cluster_id = ktext_keep(conf->cluster_id),
+                          .names.prefix = ktext_keep(conf->prefix),
+                          .names.source_prefix = ktext_keep(conf->source_prefix),
                           .rate.at = all->env->now};
     struct kcopies *queues[] = {&s->fresh, &s->confirmed, &s->unplaced, &s->asking,
                                 &s->lost,  &s->seeking,   &s->delayed};
@@ -78,6 +96,8 @@ static void free_source(struct ksource *s)
     ktext_drop(&s->name);
     ktext_drop(&s->client);
     ktext_drop(&s->cluster_id);
+    ktext_drop(&s->names.prefix);
+    ktext_drop(&s->names.source_prefix);
     LIST_REMOVE(s, link);
     mem_free(s);
 }
@@ -93,6 +113,8 @@ static void end_outdated(struct kmirrors *all, struct slice topic)
         struct kcopy *c = t->replicas[i] ? t->replicas[i]->copy : NULL;
         if (c && (c->state != m.state || c->since_ms != m.since_ms)) {
             kcopy_end(c);
+        } else if (c) {
+            c->tombstones_ms = m.tombstones_ms;
         }
     }
 }
@@ -101,7 +123,9 @@ static void update_source(struct kmirrors *all, struct slice name)
 {
     struct ksource *s = ksource_find(all, name);
     struct klink_conf conf = klink_conf_get(all->meta, name);
-    if (s && slice_eq(s->client, conf.client) && slice_eq(s->cluster_id, conf.cluster_id)) {
+    if (s && slice_eq(s->client, conf.client) && slice_eq(s->cluster_id, conf.cluster_id) &&
+        slice_eq(s->names.prefix, conf.prefix) &&
+        slice_eq(s->names.source_prefix, conf.source_prefix)) {
         configure(s, &conf);
     } else if (s) {
         free_source(s);

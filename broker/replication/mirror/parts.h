@@ -47,6 +47,10 @@ struct kcopy {
     enum kmirror_state state;
     int64_t since_ms; // of that state
     int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
+    int64_t limit;    // REWINDING: a log that ends beyond this offset is not cut
+    int64_t begin;    // the offset at which the copy was asked to begin
+    bool is_own;      // these two are those of struct kmirror
+    int64_t tombstones_ms;
 
     struct kmirror_skip skip;
     int64_t stored_to; // the metadata have `skip` up to this offset
@@ -70,7 +74,8 @@ struct ksource {
     struct kmirrors *all;
     LIST_ENTRY(ksource) link;
     struct slice name, client, cluster_id; // copies
-    bool is_paused, follows_start;
+    struct klink_conf names;               // copies of the two prefixes
+    bool is_paused, has_own_retention;
     struct kforeign *foreign; // NULL until a copy needs it
     struct kaccount rate;
     int64_t bytes;
@@ -96,8 +101,9 @@ struct klane {
     int32_t node, number;
     struct kcopies due, requested; // the source's session has the offsets of the latter
     int32_t session_id, session_epoch;
-    bool is_stale; // a copy has left, so the next fetch begins a new session
-    size_t room;   // for the next response
+    bool is_stale;   // a copy has left, so the next fetch begins a new session
+    bool is_partial; // the last request had no room for all that were due
+    size_t room;     // for the next response
     struct ktask task;
     struct kcall *call; // NULL: no fetch is in flight, and no response waits
     struct mono sent;
@@ -106,6 +112,12 @@ struct klane {
     struct buf in, spare;
     struct kdelivery *delivery; // the append in flight, or NULL
 };
+
+// Whether the mirror deletes what its source has deleted.
+static inline bool kcopy_follows_start(const struct kcopy *c)
+{
+    return !c->source->has_own_retention && !c->is_own;
+}
 
 // ---- copy.c
 
@@ -147,6 +159,12 @@ void klookups_run(struct ksource *s);
 // ---- mirrors.c
 
 struct ksource *ksource_find(const struct kmirrors *all, struct slice name); // or NULL
+// The topic here that has this name at the source, or NULL.
+const struct ktopic *ksource_topic(const struct ksource *s, struct slice name, struct arena *mem);
+// The name of its topic at the source, in the arena. Null: it cannot have one.
+struct slice kcopy_source_name(const struct kcopy *c, struct arena *mem);
+struct kcopy *kcopy_find(const struct ktopic *t, int32_t index,
+                         const struct kcopies *in); // or NULL
 
 // ---- lane.c
 

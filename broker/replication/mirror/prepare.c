@@ -4,6 +4,8 @@
 // into a topic that has been promoted, or cut one that is no longer rewinding. So each copy first
 // has its state confirmed by the cluster. Then it waits for earlier appends, and does what the
 // state asks for.
+#include <stdlib.h>
+
 #include "base/mem.h"
 #include "broker/replication/mirror/parts.h"
 #include "broker/replication/replica/append.h"
@@ -11,7 +13,10 @@
 #include "broker/storage/log/filler.h"
 #include "broker/storage/log/mirror.h"
 
-enum { LOOKS_MAX = 256 }; // each one may hold a batch in memory
+enum {
+    LOOKS_MAX = 256,   // each one may hold a batch in memory
+    SETTINGS_SYNCS = 3 // of link.sync.interval.ms, in which the link learns the source's settings
+};
 
 // For copies of one topic.
 struct kconfirm {
@@ -74,13 +79,30 @@ static void on_last_batch(struct kstore_task *t)
     free_look(t);
 }
 
+// After a reversal, the topic's own settings do not tell whether it has missed tombstones.
+static bool awaits_settings(const struct kcopy *c)
+{
+    const struct kmirrors *all = c->source->all;
+    return c->is_own && !c->tombstones_ms && (c->replica->topic->conf.cleanup & KCLEANUP_COMPACT) &&
+           llabs(all->env->wall.ms - c->since_ms) <
+               SETTINGS_SYNCS * (int64_t)all->set->link_sync_ms;
+}
+
 static void read_last_batch(struct kcopy *c, struct wall written)
 {
     struct kreplica *p = c->replica;
     c->history = (struct khistory){.next = p->core.log.end, .guarded_end = c->history.guarded_end};
-    if (p->core.log.start == p->core.log.end) {
+    if (p->core.log.end < c->begin) {
+        c->history.next = c->begin;
+        c->history.has_hole = true;
+    }
+    if (p->core.log.start == p->core.log.end || c->history.has_hole) {
         c->synced_ms = c->source_end < 0 ? 0 : c->synced_ms;
         begin_copying(c);
+        return;
+    }
+    if (awaits_settings(c)) {
+        kcopy_retry(c, "it waits for the settings of the source");
         return;
     }
     c->heard_ms = c->heard_ms ? c->heard_ms : written.ms;
@@ -159,6 +181,11 @@ static void rewind_log(struct kcopy *c)
     if (p->core.log.end == c->settled || (p->core.log.end < c->settled && !is_suspect)) {
         c->is_prepared = true;
         kcopy_set_trouble(c, NULL);
+    } else if (p->core.log.end > c->settled && p->core.log.end > c->limit) {
+        kcopy_retry(c,
+                    "it cuts nothing, because records up to offset %lld have arrived since the "
+                    "check; repeat `reeve kafka link %s`, which counts them",
+                    (long long)p->core.log.end - 1, c->is_own ? "reverse` or `restore" : "restore");
     } else if (p->core.proposes) {
         kcopy_retry(c, "its ISR is changing");
     } else if (plog_epochs_at(&p->epochs, p->core.log.end - 1) >= p->core.epoch) {
@@ -244,6 +271,24 @@ static void on_confirmed(void *confirm, const struct kcluster_update *result)
     mem_free(x);
 }
 
+// One for each partition.
+struct offsets {
+    const int64_t *v;
+    int32_t n;
+};
+
+static struct offsets read_offsets(struct slice list, struct arena *mem)
+{
+    struct offsets all;
+    all.v = kmirror_read_offsets(list, mem, &all.n);
+    return all;
+}
+
+static int64_t offset_of(struct offsets all, const struct kcopy *c)
+{
+    return c->replica->index < all.n ? all.v[c->replica->index] : 0;
+}
+
 void kprepare_run(struct ksource *s)
 {
     struct kadmin *admin = s->all->replicas->admin;
@@ -256,8 +301,9 @@ void kprepare_run(struct ksource *s)
         struct kcluster_change *change =
             kchange_message(admin, KCLUSTER_CONFIGURE_ENTITY, t->image->name);
         struct kconfirm *x = mem_zalloc(sizeof(*x));
-        int32_t ends_n;
-        const int64_t *ends = kmirror_ends(&m, &change->mem, &ends_n);
+        struct offsets ends = read_offsets(m.ends, &change->mem);
+        struct offsets limits = read_offsets(m.limits, &change->mem);
+        struct offsets starts = read_offsets(m.starts, &change->mem);
         struct kcluster_setting *skips =
             arena_alloc(&change->mem, (size_t)t->replicas_n * sizeof(*skips));
         change->topic.settings = skips;
@@ -265,7 +311,9 @@ void kprepare_run(struct ksource *s)
         LIST_INSERT_HEAD(&s->confirms, x, link);
         while ((c = TAILQ_FIRST(&s->fresh)) && c->replica->topic == t) {
             int32_t index = c->replica->index;
-            c->settled = c->state != KMIRROR_REWINDING ? -1 : index < ends_n ? ends[index] : 0;
+            c->settled = c->state != KMIRROR_REWINDING ? -1 : offset_of(ends, c);
+            c->limit = limits.n ? offset_of(limits, c) : INT64_MAX;
+            c->begin = m.is_own ? 0 : offset_of(starts, c); // producers may have written below it
             if (c->skip.to > c->stored_to) {
                 skips[change->topic.settings_n++] =
                     kmirror_fmt_skip(t, index, c->skip, &change->mem);

@@ -4,6 +4,8 @@
 // appending a batch behind it, and moves its start only when that batch is committed. So a leader
 // never shows an offset that its successor may lack.
 //
+// A mirror that was asked to begin later passes the offsets before that in the same way.
+//
 // The log keeps no trace of a hole below its start, so the metadata get the hole before the append.
 #include "base/log_rate.h"
 #include "base/mem.h"
@@ -30,7 +32,8 @@ static void on_trimmed(struct kstore_task *t)
 void kstart_follow(struct kcopy *c)
 {
     struct kreplica *p = c->replica;
-    int64_t deleted_end = c->source->follows_start ? c->source_start : p->hole_end;
+    bool follows = kcopy_follows_start(c) && c->source_start > p->hole_end;
+    int64_t deleted_end = follows ? c->source_start : p->hole_end;
     int64_t start = deleted_end < p->core.high_watermark ? deleted_end : p->core.high_watermark;
     if (c->history.is_verified && !c->trims && start > p->core.log.start) {
         struct trim *x = mem_alloc(sizeof(*x));
@@ -57,9 +60,10 @@ void kstart_load(struct kcopy *c)
     struct kmirror_skip stored = kmirror_skip(c->source->all->meta, p->topic, p->index);
     c->stored_to = stored.to;
     c->skip = stored.to >= c->skip.to ? stored : c->skip;
-    if (c->state == KMIRROR_COPYING && c->source->follows_start && stored.to > p->hole_end &&
-        stored.to <= p->core.log.end) {
-        p->hole_end = stored.to;
+    bool is_passed = kcopy_follows_start(c) && stored.to <= p->core.log.end;
+    int64_t end = is_passed && stored.to > c->begin ? stored.to : c->begin;
+    if (c->state == KMIRROR_COPYING && end > p->hole_end) {
+        p->hole_end = end;
     }
 }
 
@@ -117,16 +121,17 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
     }
     int64_t first = core->log.end;
     int64_t end = has_batch && b.base_offset < was->next ? b.base_offset : was->next;
-    bool is_hidden = core->log.start == first || c->source->follows_start;
+    int64_t wanted = first > c->begin ? first : c->begin;
+    bool is_hidden = core->log.start == first || first <= c->begin || kcopy_follows_start(c);
     bool forgets = first < end && (core->log.open_txn >= 0 || (is_hidden && core->log.start > 0));
     if (c->appends) {
         c->history = *was;
         kcopy_retry(c, KCOPY_AWAITS_REPLICAS);
         return SLICE_NULL;
     }
-    if (first > 0 && first < end) {
-        count_hole(c, first, end);
-        if (!store_hole(c, first)) {
+    if (wanted > 0 && wanted < end) {
+        count_hole(c, wanted, end);
+        if (!store_hole(c, wanted)) {
             c->history = *was;
             return SLICE_NULL;
         }

@@ -43,9 +43,10 @@ struct kfollow {
     struct kfetcher *fetcher; // unless the state is NONE
     int64_t leader_start;     // of the leader's log
     TAILQ_ENTRY(kreplica) link;
-    bool was_delayed; // at any time since it began to follow
-    bool may_forget;  // in the next append, because its open transactions have no records
-    bool in_session;  // the leader's fetch session has it
+    bool was_delayed;  // at any time since it began to follow
+    bool may_forget;   // in the next append, because its open transactions have no records
+    bool in_session;   // the leader's fetch session has it
+    bool lacks_epochs; // this leader has sent it a mirror's messages of format 0 or 1
 };
 
 // See struct kfollow_standing.

@@ -197,6 +197,7 @@ int16_t plog_from_old(struct slice messages, struct buf *out, enum kbatch_codec 
 struct stored {
     struct kbatch header;
     struct buf records;
+    int64_t from;
     bool disordered;
 };
 
@@ -204,6 +205,9 @@ static bool put_stored(void *ctx, const struct message *m)
 {
     struct stored *s = ctx;
     struct kbatch *h = &s->header;
+    if (m->offset < s->from) {
+        return true;
+    }
     if (h->count++ == 0) {
         h->base_offset = m->offset;
         h->base_timestamp = m->time_ms;
@@ -222,9 +226,11 @@ static bool put_stored(void *ctx, const struct message *m)
     return true;
 }
 
-enum err plog_upgrade(const struct kbatch *b, struct buf *out)
+static enum err upgrade(const struct kbatch *b, int64_t from, enum kbatch_codec codec,
+                        struct buf *out)
 {
-    struct stored s = {.header = {.leader_epoch = -1,
+    struct stored s = {.from = from,
+                       .header = {.leader_epoch = -1,
                                   .max_timestamp = -1,
                                   .producer_id = -1,
                                   .producer_epoch = -1,
@@ -234,11 +240,27 @@ enum err plog_upgrade(const struct kbatch *b, struct buf *out)
                kbatch_last_offset(&s.header) != b->base_offset)) {
         e = ERR_MALFORMED;
     }
-    if (!e) {
-        kbatch_encode(out, &s.header, buf_slice(&s.records));
+    struct buf packed = {0};
+    if (!e && codec) {
+        plog_pack(codec, buf_slice(&s.records), &packed);
+        s.header.attributes = (int16_t)(s.header.attributes | (int16_t)codec);
     }
+    if (!e) {
+        kbatch_encode(out, &s.header, buf_slice(codec ? &packed : &s.records));
+    }
+    buf_fini(&packed);
     buf_fini(&s.records);
     return e;
+}
+
+enum err plog_upgrade(const struct kbatch *b, struct buf *out)
+{
+    return upgrade(b, INT64_MIN, KBATCH_PLAIN, out);
+}
+
+enum err plog_convert(const struct kbatch *b, int64_t from, struct buf *out)
+{
+    return upgrade(b, from, old_codec(b), out);
 }
 
 static bool note_first(void *offset, const struct message *m)

@@ -18,6 +18,9 @@ int16_t plog_from_old(struct slice messages, struct buf *out, enum kbatch_codec 
 // the same offsets and timestamps. After an error *out is as before.
 must_check enum err plog_upgrade(const struct kbatch *b, struct buf *out);
 
+// The same without the messages below offset `from`, and compressed as it was.
+must_check enum err plog_convert(const struct kbatch *b, int64_t from, struct buf *out);
+
 // The offset of the first record in a stored batch of any format. If a compressed message cannot be
 // read, it is that of the last.
 int64_t plog_first_offset(const struct kbatch *b);

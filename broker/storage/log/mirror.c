@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/log/mirror.h"
 
+#include "broker/storage/batch/old_format.h"
 #include "broker/storage/log/filler.h"
 #include "broker/storage/log/log.h"
 #include "broker/storage/log/validate.h"
@@ -21,12 +22,22 @@ static int16_t begin_without_gap(struct plog *log, struct slice batches, int32_t
                                  struct wall now)
 {
     struct kbatch first;
-    if (kbatch_peek(batches, &first) || first.magic != KBATCH_MAGIC ||
-        first.base_offset <= log->end ||
+    if (kbatch_peek(batches, &first) || first.base_offset <= log->end ||
         plog_epochs_at(&log->epochs, log->end - 1) == leader_epoch) {
         return KERR_NONE;
     }
     return plog_append_filler(log, log->end, leader_epoch, now);
+}
+
+// Only the first message may begin below the log's end, if it is compressed.
+static int16_t convert(const struct kbatch *b, int64_t from, int32_t leader_epoch, struct buf *to)
+{
+    size_t at = to->n;
+    enum err e = plog_convert(b, from, to);
+    if (!e) {
+        kbatch_assign_offset(to->p + at, (int64_t)be64_get(to->p + at), leader_epoch);
+    }
+    return e == ERR_LIMIT ? KERR_MESSAGE_TOO_LARGE : e ? KERR_INVALID_RECORD : KERR_NONE;
 }
 
 void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
@@ -35,20 +46,29 @@ void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *b
     int16_t error = KERR_NONE;
     size_t good = 0;
     struct kbatch b;
+    struct buf remade = {0}; // all batches, once there has been a message
     for (struct slice in = slice_of(batches, n); in.n; good += b.bytes.n) {
         error = kbatch_next(&in, &b) ? KERR_CORRUPT_MESSAGE : plog_validate_foreign(v, &b);
+        if (!error && b.magic == KBATCH_MAGIC) {
+            make_own(batches + good, &b, leader_epoch);
+            if (remade.n) {
+                buf_put_slice(&remade, b.bytes);
+            }
+        } else if (!error) {
+            buf_put_slice(&remade, slice_of(batches, remade.n ? 0 : good));
+            error = convert(&b, good ? INT64_MIN : log->end, leader_epoch, &remade);
+        }
         if (error) {
             break;
         }
-        if (b.magic == KBATCH_MAGIC) {
-            make_own(batches + good, &b, leader_epoch);
-        }
     }
+    struct slice own = remade.n ? buf_slice(&remade) : slice_of(batches, good);
     *r = PLOG_NOT_APPENDED;
-    r->error = begin_without_gap(log, slice_of(batches, good), leader_epoch, now);
+    r->error = begin_without_gap(log, own, leader_epoch, now);
     if (!r->error) {
-        plog_append_as_follower(log, slice_of(batches, good), now, r);
+        plog_append_as_follower(log, own, now, r);
     }
+    buf_fini(&remade);
     r->error = r->error ? r->error : error;
 }
 

@@ -8,7 +8,8 @@
 // Appends batches at their own offsets, up to the first one that plog_validate_foreign() refuses.
 // They get this leader's epoch, and those outside transactions lose their producer. If the epoch
 // would begin with a gap, a filler comes first. CONCURRENT_TRANSACTIONS: a batch would forget a
-// transaction that still has records in the log. [cache]
+// transaction that still has records in the log. Messages of formats 0 and 1 have no place for an
+// epoch, so each becomes a batch. [cache]
 void plog_append_mirrored(struct plog *log, struct plog_validator *v, uint8_t *batches, size_t n,
                           int32_t leader_epoch, struct wall now, struct plog_appended *r);
 // If the log has transactions, it aborts the open ones, and appends a batch that makes every
