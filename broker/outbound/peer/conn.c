@@ -182,22 +182,30 @@ static void send_and_free(struct kpeer *p, struct buf *out)
 
 static void begin_login(void *peer);
 
-void kpeer_send(struct kpeer *p, struct buf *frame)
+void kpeer_send_series(struct kpeer *p, struct buf *frames, int32_t n)
 {
     enum { KEY_AT = 4, VERSION_AT = 6, CORRELATION_AT = 8 };
     must(kpeer_is_free(p));
-    p->pending_key = (int16_t)be16_get(frame->p + KEY_AT);
-    p->version = (int16_t)be16_get(frame->p + VERSION_AT);
+    p->pending_key = (int16_t)be16_get(frames->p + KEY_AT);
+    p->version = (int16_t)be16_get(frames->p + VERSION_AT);
     p->wants_frame = p->on_frame != NULL;
-    be32_put(frame->p, (uint32_t)(frame->n - 4));
-    be32_put(frame->p + CORRELATION_AT, (uint32_t)++p->correlation);
+    p->behind = n - 1;
+    for (uint8_t *frame = frames->p; n--; frame += 4 + be32_get(frame)) {
+        be32_put(frame + CORRELATION_AT, (uint32_t)++p->correlation);
+    }
     if (p->login_due.ns && p->peers->env->now.ns >= p->login_due.ns) {
-        p->held = *frame;
-        *frame = (struct buf){0};
+        p->held = *frames;
+        *frames = (struct buf){0};
         begin_login(p);
     } else {
-        send_and_free(p, frame);
+        send_and_free(p, frames);
     }
+}
+
+void kpeer_send(struct kpeer *p, struct buf *frame)
+{
+    be32_put(frame->p, (uint32_t)(frame->n - 4));
+    kpeer_send_series(p, frame, 1);
 }
 
 void kpeer_request(struct kpeer *p, int16_t key, int16_t last, const void *msg)
@@ -212,8 +220,12 @@ static bool take_response(struct kpeer *p, struct slice frame)
 {
     int16_t key = p->pending_key;
     struct kin in = kin_of(frame);
-    if (key < 0 || kin_i32(&in) != p->correlation || in.err) {
+    if (key < 0 || kin_i32(&in) != p->correlation - p->behind || in.err) {
         return false;
+    }
+    if (p->behind) {
+        p->behind--;
+        return p->on_frame(p, slice_skip(frame, 4));
     }
     p->pending_key = -1;
     kpeer_expect(p, KPEER_FOREVER);
@@ -380,14 +392,34 @@ static const char *confusion_of(const uint8_t *start)
                : "does not answer in Kafka's protocol; check the port";
 }
 
-// Only one request is in flight, so no bytes may follow a response. env reads the rest of a long
-// response directly into the buffer.
+// Takes the complete responses of a series, except for its last one.
+static void take_series(struct kpeer *p)
+{
+    struct slice rest = buf_slice(&p->in);
+    while (p->behind && !p->closing && rest.n >= 4 && be32_get(rest.p) <= rest.n - 4) {
+        struct slice frame = slice_of(rest.p + 4, be32_get(rest.p));
+        if (!take_frame(p, frame)) {
+            note_loss(p, KPEER_CONFUSED, slice_str(confusion_of(rest.p)));
+            kpeer_close(p);
+        }
+        rest = slice_skip(rest, 4 + frame.n);
+    }
+    if (rest.n < p->in.n) {
+        buf_consume(&p->in, p->in.n - rest.n);
+    }
+}
+
+// No bytes may follow the response to the last request. env reads the rest of a long response
+// directly into the buffer.
 static void on_data(struct kpeer *p, struct slice data)
 {
     if (p->in.n && data.p == p->in.p + p->in.n) {
         p->in.n += data.n;
     } else {
         buf_put_slice(&p->in, data);
+    }
+    if (p->behind && !kpeer_logs_in(p)) {
+        take_series(p);
     }
     if (p->in.n < 4 || p->closing) {
         return;
@@ -454,6 +486,7 @@ static void on_closed(struct kpeer *p, const struct env_event *ev)
     p->login_due = (struct mono){0};
     p->dial = 0;
     p->pending_key = -1;
+    p->behind = 0;
     p->closing = p->is_ready = false;
     p->in.n = 0;
     p->apis_n = 0;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kpeer: a connection to another node, with at most one request in flight. It dials, logs
-// in, asks for the versions, and keeps the deadline and the backoff. Its owner keeps the requests
-// that wait, and opens several connections if it needs more.
+// struct kpeer: a connection to another node, with one request in flight, or one series of them.
+// It dials, logs in, asks for the versions, and keeps the deadline and the backoff. Its owner keeps
+// the requests that wait, and opens several connections if it needs more.
 //
 // If the other broker limits the life of a login, the login is repeated before a request once most
 // of that time has passed. The owner does not notice it.
@@ -72,8 +72,9 @@ struct kpeer {
     int64_t timeout_ms;
     int16_t pending_key; // the key of the request in flight; -1: none
     int16_t version;
-    bool wants_frame; // its response goes to on_frame
-    int32_t correlation;
+    bool wants_frame;    // its response goes to on_frame
+    int32_t correlation; // of the last request
+    int32_t behind;      // the requests of a series that follow the one whose response is due
     struct buf in;
 };
 
@@ -100,6 +101,9 @@ void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t
                   const void *msg);
 void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version);
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame
+// Sends `n` frames of one key and version at once, each of which has its length. on_frame gets the
+// responses in that order, and may keep only the last.
+void kpeer_send_series(struct kpeer *p, struct buf *frames, int32_t n);
 // Inside on_response: moves the bytes of the response to *to, and reuses the memory that *to had.
 // Before a request it lends the connection an empty *to.
 void kpeer_keep_response(struct kpeer *p, struct buf *to);
