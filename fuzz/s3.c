@@ -2,7 +2,7 @@
 //
 // The responses of S3 and of the services for credentials, and the files with credentials. The
 // input is given to every reader, as headers and as a body.
-#include "broker/aws/keys_text.h"
+#include "broker/auth/aws/keys_text.h"
 #include "broker/config/aws_profile.h"
 #include "broker/outbound/bucket/response.h"
 

@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "broker/aws/providers.h"
+#include "broker/auth/aws/providers.h"
 #include "broker/outbound/bucket/backend.h"
 
 struct ks3_credentials {

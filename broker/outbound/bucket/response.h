@@ -3,7 +3,7 @@
 // Reads the responses of S3. All functions accept any bytes.
 #pragma once
 
-#include "broker/aws/xml.h"
+#include "broker/auth/aws/xml.h"
 #include "broker/outbound/bucket/backend.h"
 
 enum { KS3_PAGE_BYTES_MAX = 8 * 1024 * 1024 }; // 1,000 of the longest names, all bytes encoded

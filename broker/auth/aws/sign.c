@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // libcurl can sign, too, but its result differs between its releases (docs/decisions/0047).
-#include "broker/aws/sign.h"
+#include "broker/auth/aws/sign.h"
 
 #include <openssl/evp.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/aws/keys_text.h"
+#include "broker/auth/aws/keys_text.h"
 
 #include <jansson.h>
 
 #include "base/properties.h"
-#include "broker/aws/xml.h"
+#include "broker/auth/aws/xml.h"
 #include "broker/config/aws_profile.h"
 
 enum { ID, SECRET, TOKEN, PARTS };

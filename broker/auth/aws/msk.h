@@ -4,7 +4,7 @@
 // which is valid for 15 minutes. Java: AWS4SignedPayloadGenerator of aws-msk-iam-auth.
 #pragma once
 
-#include "broker/aws/sign.h"
+#include "broker/auth/aws/sign.h"
 
 // The first message of the mechanism AWS_MSK_IAM. Only the broker at `host` accepts it.
 void kmsk_put_message(struct buf *to, const struct kaws_keys *k, struct slice host,

@@ -7,7 +7,7 @@
 // that has given keys is the only one from then on. So a fault never changes the broker's identity.
 #pragma once
 
-#include "broker/aws/sign.h"
+#include "broker/auth/aws/sign.h"
 #include "broker/config/iam.h"
 #include "env.h"
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/err.h"
-#include "broker/aws/sign.h"
+#include "broker/auth/aws/sign.h"
 
 // False: the text has no usable keys.
 bool kaws_keys_from_properties(struct slice text, struct kaws_keys *k); // Aiven's credentials.file

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/aws/providers.h"
+#include "broker/auth/aws/providers.h"
 
 #include <strings.h>
 
 #include "base/slice_text.h"
-#include "broker/aws/keys_text.h"
-#include "broker/aws/xml.h"
+#include "broker/auth/aws/keys_text.h"
+#include "broker/auth/aws/xml.h"
 #include "broker/base/load_file.h"
 #include "broker/config/aws_profile.h"
 

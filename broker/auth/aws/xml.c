@@ -2,7 +2,7 @@
 //
 // Amazon's XML is so regular that a search for tags reads it: the elements that count have no
 // attributes, and text never contains a "<".
-#include "broker/aws/xml.h"
+#include "broker/auth/aws/xml.h"
 
 #include "base/hex.h"
 #include "base/slice_text.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/aws/msk.h"
+#include "broker/auth/aws/msk.h"
 
 #include "base/arena.h"
 #include "base/base64.h"
