@@ -19,7 +19,8 @@ COMPLETE_WAIT_S = 1  # after so long without a response, a completion is silentl
 class Shell:
     """The commands of one cluster. `options` are added to each of them."""
 
-    def __init__(self, bootstrap, *options, **variables):
+    def __init__(self, bootstrap, *options, program=BIN, **variables):
+        self.program = program
         self.options = [str(option) for option in options]
         self.env = {k: v for k, v in os.environ.items()
                     if k not in ("NO_COLOR", "COLUMNS") and not k.startswith("REEVE_KAFKA_")}
@@ -28,7 +29,8 @@ class Shell:
                         **variables)
 
     def argv(self, args):
-        return [BIN, "kafka", *self.options, *(a if isinstance(a, bytes) else str(a) for a in args)]
+        return [self.program, "kafka", *self.options,
+                *(a if isinstance(a, bytes) else str(a) for a in args)]
 
     def start(self, *args, **popen):
         """Returns the process, with pipes of bytes."""

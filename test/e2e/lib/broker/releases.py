@@ -14,11 +14,11 @@ V0_3 = "95b22068"
 
 
 @functools.cache
-def binary(commit):
+def binary(commit, program=REEVE):
     """The first call builds an earlier release, so only long tests use one."""
     if commit == REEVE:
-        return os.path.join(os.path.dirname(harness.REEVE_BIN), REEVE)
-    done = subprocess.run([os.path.join(harness.REPO, "tools", "earlier-broker"), commit],
+        return os.path.join(os.path.dirname(harness.REEVE_BIN), program)
+    done = subprocess.run([os.path.join(harness.REPO, "tools", "earlier-broker"), commit, program],
                           capture_output=True, text=True, check=False)
     if done.returncode:
         harness.lacking(done.stderr[-2000:])
