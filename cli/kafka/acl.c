@@ -7,8 +7,7 @@
 #include <ctype.h>
 
 #include "base/mem.h"
-#include "broker/operate/manage/acls.h"
-#include "cli/kafka/kshell.h"
+#include "cli/kafka/acl_lockout.h"
 
 #define OP(name) (1U << KACL_##name)
 
@@ -413,6 +412,7 @@ int kcmd_acl_create(struct kshell *k)
     code = code ? code : check_hosts(k, "allow-host");
     code = code ? code : check_hosts(k, "deny-host");
     code = code ? code : plan_creation(&a);
+    code = code ? code : kshell_check_new_acls(k, a.v, a.n);
     if (!code && kshell_has(k, "dry-run")) {
         print(&a, "would create");
         return finish(&a, CLI_OK);
