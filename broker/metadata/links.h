@@ -17,7 +17,7 @@
 #define KLINKS_FOLDER   "links/"
 #define KMIRRORS_FOLDER "mirrors/"
 
-// The keys of a link. The last three are prefixes.
+// The keys of a link. The last four are prefixes.
 #define KLINK_CLIENT          "client"
 #define KLINK_FROM            "from"
 #define KLINK_CLUSTER_ID      "cluster.id"
@@ -37,6 +37,7 @@
 #define KLINK_GOAL            "goal."
 #define KLINK_SETTING         "set."
 #define KLINK_MADE_ACL        "acl."
+#define KLINK_RIGHT           "right."
 
 struct kentity;
 struct ktopic;

@@ -29,5 +29,9 @@ void kserve_alter_link(struct khandlers *h, struct krequest *r)
 void kserve_describe_links(struct khandlers *h, struct krequest *r)
 {
     const struct describe_links_request *q = r->msg;
-    krequest_respond(r, kkeeper_describe(h->keeper, q->name, &r->mem));
+    struct describe_links_response *out = kkeeper_describe(h->keeper, q->name, &r->mem);
+    for (int32_t i = 0; q->with_acls && i < out->links_n; i++) {
+        kkeeper_add_acls(h->keeper, &r->mem, &out->links[i]);
+    }
+    krequest_respond(r, out);
 }

@@ -15,6 +15,7 @@ struct definition {
     struct kcall *listing, *acls, *links;
     struct kcalls *brokers;
     const struct metadata_response *source;
+    struct kconfig taken_acls; // keys
 };
 
 // ---- storing
@@ -51,7 +52,7 @@ static void store(struct ktask *t)
     const struct definition *d = x->state;
     const struct alter_link_request *q = &d->q;
     struct kcluster_setting *v =
-        arena_alloc(&t->mem, (size_t)(KEYS_MAX + q->settings_n) * sizeof(*v));
+        arena_alloc(&t->mem, (size_t)(KEYS_MAX + q->settings_n + d->taken_acls.own_n) * sizeof(*v));
     struct kconfig keys = {v, 0};
     add_key(&keys, v, KLINK_CLIENT, q->client.p ? x->foreign->stored : SLICE_NULL);
     add_key(&keys, v, KLINK_FROM, q->from);
@@ -71,6 +72,9 @@ static void store(struct ktask *t)
     for (const struct link_setting *s = q->settings; s < q->settings + q->settings_n; s++) {
         const char *key = arena_fmt(&t->mem, KLINK_SETTING "%.*s", SLICE_ARG(s->name));
         v[keys.own_n++] = (struct kcluster_setting){slice_str(key), s->value};
+    }
+    for (int32_t i = 0; i < d->taken_acls.own_n; i++) {
+        v[keys.own_n++] = d->taken_acls.own[i];
     }
     kalteration_commit(x, keys);
 }
@@ -138,6 +142,29 @@ static void inherit(struct kalteration *x, const struct describe_links_link *oth
             &x->job.task, KERR_INVALID_REQUEST,
             "the links of both clusters have different prefixes; delete this cluster's first");
     }
+}
+
+static bool copies_acls(const struct kalteration *x)
+{
+    int8_t asked = ((const struct definition *)x->state)->q.copies_acls;
+    return asked < 0 ? klink_conf_of(&x->job).copies_acls : asked;
+}
+
+static void store_reversal(struct ktask *t)
+{
+    struct kalteration *x = (struct kalteration *)t;
+    struct definition *d = x->state;
+    const struct describe_links_response *r = d->links->response;
+    struct klink_conf conf = planned_conf(x);
+    if (copies_acls(x) && r->links->copies_acls && !r->has_goals) {
+        klink_loss(&x->job, klink_loss_of(KLINK_LOSS_ACL, SLICE_NULL),
+                   "the source has an earlier release, which does not tell which ACLs it has "
+                   "copied; those that are deleted there stay here");
+    } else if (copies_acls(x)) {
+        d->taken_acls = klink_take_over_acls(&x->job, &conf, r->links, d->acls->response, x->topics,
+                                             x->topics_n);
+    }
+    store(t);
 }
 
 // ---- checks
@@ -240,7 +267,7 @@ static void on_tried(struct ktask *t)
     if (d->brokers) {
         check_brokers(x, d->brokers);
     }
-    if (d->acls) {
+    if (d->acls && copies_acls(x)) {
         klink_acls_of(t, d->acls);
     }
     struct klink_conf conf = planned_conf(x);
@@ -249,7 +276,7 @@ static void on_tried(struct ktask *t)
         return;
     }
     if (other) {
-        kalteration_reverse(x, &conf, other, d->source, store);
+        kalteration_reverse(x, &conf, other, d->source, store_reversal);
     } else {
         klink_find_unmirrored(&x->job, d->source, &conf);
         ktask_then(t, store);
@@ -282,7 +309,7 @@ static void try_source(struct ktask *t)
         return;
     }
     d->listing = klink_list_topics(&x->job, true);
-    if (x->q->copies_acls > 0 || (x->q->copies_acls < 0 && klink_conf_of(&x->job).copies_acls)) {
+    if (copies_acls(x) || x->action == KLINK_REVERSE) {
         d->acls = klink_list_acls(&x->job);
     }
     if (x->action == KLINK_REVERSE) {

@@ -119,6 +119,12 @@ struct klink_job *klink_copy_acls(struct klink_job *parent, bool is_last);
 struct kcall *klink_list_acls(struct klink_job *j);
 const struct describe_acls_response *klink_acls_of(struct ktask *t,
                                                    const struct kcall *call); // or fails t
+// The keys with which a reversal of these topics takes over the ACLs that `other` has copied. It
+// notes as losses the rights that the source has lost, and that the link cannot take away here.
+struct kconfig klink_take_over_acls(struct klink_job *j, const struct klink_conf *conf,
+                                    const struct describe_links_link *other,
+                                    const struct describe_acls_response *theirs,
+                                    const struct slice *topics, int32_t topics_n);
 
 // The offsets that groups have had at the source.
 struct klink_marks {

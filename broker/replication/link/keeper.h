@@ -26,6 +26,8 @@ struct describe_links_response *kkeeper_describe_links(const struct kkeeper *k, 
                                                        struct arena *mem);
 struct describe_links_response *kkeeper_describe(const struct kkeeper *k, struct slice link,
                                                  struct arena *mem);
+// Adds the link's records of ACLs, for a reversal.
+void kkeeper_add_acls(const struct kkeeper *k, struct arena *mem, struct describe_links_link *to);
 
 // The operation behind AlterLink.
 struct kalter_link {
