@@ -64,6 +64,20 @@ static void put_envelope(const struct kexchange *x, const void *msg, struct buf 
                           slice_of(as->address.ip, as->address.family == 6 ? 16 : 4));
 }
 
+static void put_series(struct kexchange *x, const struct kpeer *p, struct buf *frames)
+{
+    const struct kcall *c = x->call;
+    const struct kapi *api = kapi_find(c->key);
+    x->responses = arena_alloc(c->mem, (size_t)c->series_n * api->response->size);
+    x->responses_n = 0;
+    for (size_t i = 0; i < (size_t)c->series_n; i++) {
+        size_t at = frames->n;
+        kpeer_encode(p, frames, c->key, c->version,
+                     (const uint8_t *)c->request + i * api->request->size);
+        be32_put(frames->p + at, (uint32_t)(frames->n - at - 4));
+    }
+}
+
 // The brokers of Kafka 3 list Envelope, and close the connection when they get one.
 static bool takes_envelopes(const struct kexchange *x, const struct kpeer *p)
 {
@@ -88,7 +102,9 @@ bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *wh
         return false;
     }
     const void *msg = c->adapt ? c->adapt(c) : c->request;
-    if (x->waiter->caller) {
+    if (c->series_n) {
+        put_series(x, p, frame);
+    } else if (x->waiter->caller) {
         kpeer_encode_header(p, frame, KAPI_envelope, 0);
         put_envelope(x, msg, frame);
     } else {
@@ -97,7 +113,7 @@ bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *wh
     return true;
 }
 
-void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
+static void decode(struct kexchange *x, struct slice body, const char *who)
 {
     struct kcall *c = x->call;
     struct kin in = kin_of(c->keeps ? body : arena_copy(c->mem, body));
@@ -127,4 +143,20 @@ void kexchange_decode(struct kexchange *x, struct slice body, const char *who)
         buf_fmt(&x->why, "%s has sent a response to %s that is %s", who,
                 kexchange_name(c->key, name), in.err == ERR_LIMIT ? "too large" : "malformed");
     }
+}
+
+bool kexchange_decode(struct kexchange *x, struct slice body, const char *who)
+{
+    struct kcall *c = x->call;
+    decode(x, body, who);
+    if (!c->series_n) {
+        return true;
+    }
+    size_t size = kapi_find(c->key)->response->size;
+    if (c->response) {
+        memcpy(x->responses + (size_t)x->responses_n * size, c->response, size);
+    }
+    bool is_last = ++x->responses_n == c->series_n;
+    c->response = is_last && !x->code ? x->responses : NULL;
+    return is_last;
 }

@@ -278,7 +278,9 @@ static bool on_frame(struct kpeer *p, struct slice body)
     }
     struct buf *keeps = l->exchange ? l->exchange->call->keeps : NULL;
     if (l->exchange) {
-        kexchange_decode(l->exchange, body, who(l->station, name));
+        if (!kexchange_decode(l->exchange, body, who(l->station, name))) {
+            return true;
+        }
         complete(l->exchange);
         l->station->has_answered = c->links.has_answered = true;
     }
@@ -368,7 +370,11 @@ static void send_from(struct klink *l, struct kexchanges *queue)
             kpeer_keep_response(&l->peer, x->call->keeps);
         }
         kpeer_expect(&l->peer, KPEER_FOREVER); // the timer of the exchange runs since it was queued
-        kpeer_send(&l->peer, &frame);
+        if (x->call->series_n) {
+            kpeer_send_series(&l->peer, &frame, x->call->series_n);
+        } else {
+            kpeer_send(&l->peer, &frame);
+        }
     }
 }
 

@@ -37,6 +37,10 @@ struct kexchange {
     bool was_sent;
     bool is_final; // another attempt would fail in the same way
 
+    // Of a series.
+    uint8_t *responses;
+    int32_t responses_n;
+
     // Of links.c.
     struct kclient *client;
     struct kexchanges *queue; // NULL: it does not wait
@@ -50,8 +54,9 @@ struct kexchange {
 // `who` names the node. False: the versions do not match, and x->code and x->why say so.
 must_check bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *who,
                                  struct buf *frame);
-// Takes what follows the correlation id. Sets the response, or else x->code and x->why.
-void kexchange_decode(struct kexchange *x, struct slice body, const char *who);
+// Takes what follows the correlation id. Sets the response, or else x->code and x->why. False: more
+// responses of a series follow.
+must_check bool kexchange_decode(struct kexchange *x, struct slice body, const char *who);
 const char *kexchange_name(int16_t key, char name[64]); // "ListOffsets"
 
 // ---- identity.c

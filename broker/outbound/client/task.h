@@ -109,6 +109,10 @@ struct kcall {
     // Optional, for large responses. The connection borrows its memory and returns it with the
     // response, which points into it. `timeout_ms` then begins again whenever bytes arrive.
     struct buf *keeps;
+    // Optional, for a distant node, and without a caller or the two options above. `request` is an
+    // array of this many, which are pipelined on one connection. `response` is an array, too. Only
+    // the error codes of its first element cause a retry.
+    int32_t series_n;
 
     // The result.
     const void *response; // a struct of kmsg.h; NULL: see `failure`
