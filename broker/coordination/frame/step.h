@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mtime.h"
 #include "broker/wire/api.h"
+#include "broker/wire/copied_offsets.h"
 
 // How the ids of a topic are spread over its partitions. An earlier reeve-broker had another
 // hash than Kafka, and the two differ for half of all ids. See docs/broker/upgrade.md.
@@ -34,6 +35,10 @@ struct kcoord_request {
     // An OffsetCommit for an undeleted topic. It needs no membership, and each offset that the
     // group has already gets DUPLICATE_RESOURCE.
     bool restores;
+    // KORIGIN_LINK for each request of a link, and KORIGIN_HERE for other commits in a mirror.
+    enum korigin origin;
+    // With KORIGIN_LINK: all topics are being cut back, and the link takes their offsets over.
+    bool rewinds;
     // TxnOffsetCommit comes as an OffsetCommit that counts when this transaction is committed.
     bool in_txn;
     int64_t producer_id;

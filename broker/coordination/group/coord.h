@@ -22,6 +22,10 @@ void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
 void kdelete_topic(struct kgroup_coord *c, struct slice topic, const struct kmsg_uuid *id);
 void kdelete_expired(struct kgroup_coord *c);
 
+// ---- outside.c
+
+void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
+
 // ---- streams.c
 
 // Notes a loaded record if it is of a streams group. `key` is what follows its number.

@@ -87,7 +87,8 @@ static void begin(struct deletion *b)
 static void delete_offset(struct deletion *b, struct koffset *o)
 {
     begin(b);
-    krecords_put_offset(&b->records, koffset_topic(o), koffset_partition(o), NULL);
+    krecords_put_offset(&b->records, koffset_topic(o), koffset_partition(o), NULL,
+                        KORIGIN_UNMARKED);
     koffset_drop(b->c, b->g, o);
 }
 

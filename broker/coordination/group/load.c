@@ -39,7 +39,8 @@ static bool take_offset(struct kgroup_coord *c, int32_t partition, struct kin *k
     if (!krecords_decode(c, &in, value_version, &kmsg_offset_commit_value, &v)) {
         return false;
     }
-    koffset_set(o ? o : koffset_make(c, g, k.topic, k.partition), &v, (uint64_t)at);
+    koffset_set(o ? o : koffset_make(c, g, k.topic, k.partition), &v, krecords_get_origin(&in),
+                (uint64_t)at);
     return true;
 }
 

@@ -6,12 +6,13 @@
 // - The leaders of the partitions have the end offsets, from which the lag follows.
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/coordination/runtime/lag.h"
-#include "broker/inbound/api/handlers.h"
+#include "broker/inbound/api/groups.h"
 
 // The items of `task`, the parts of `ends` and `places` have the same indexes.
 struct job {
     struct krequest *r;
     struct describe_share_group_offsets_response *out;
+    bool tells_origins; // in place of the leader epochs
     struct kshare_task task;
     struct kend_offsets ends;
     struct describe_share_group_offsets_response_partition **places; // in the response
@@ -26,7 +27,9 @@ static void on_ends(struct kend_offsets *op)
         const struct kshare_state_result *is = &j->task.list.items[i].is;
         struct describe_share_group_offsets_response_partition *to = j->places[i];
         to->start_offset = is->error ? -1 : is->state.start_offset;
-        to->leader_epoch = is->error ? 0 : is->state.leader_epoch;
+        if (!j->tells_origins) {
+            to->leader_epoch = is->error ? 0 : is->state.leader_epoch;
+        }
         to->lag = klag_of_share(is, op->parts[i].end);
     }
     krequest_respond(j->r, j->out);
@@ -114,6 +117,7 @@ static void list_all(struct job *j)
         kcoordinator_begin(&r->handlers->coordinators->groups, kcoordinator_call_of(r));
     must(a); // it writes nothing
     struct describe_share_group_offsets_response_group *group = j->out->groups;
+    j->tells_origins = krequest_is_of_link(r);
     group->error_code = a->groups->error_code;
     group->topics =
         krequest_make(r, &kmsg_describe_share_group_offsets_response_topic, a->groups->topics_n);
@@ -125,6 +129,8 @@ static void list_all(struct job *j)
             make_topic(r, from->topic_name, from->partitions_n, KERR_NONE, to);
             for (int32_t k = 0; k < from->partitions_n; k++) {
                 to->partitions[k].partition_index = from->partitions[k].partition_index;
+                to->partitions[k].leader_epoch =
+                    j->tells_origins ? from->partitions[k].leader_epoch : 0;
             }
         }
     }

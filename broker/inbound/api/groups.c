@@ -6,6 +6,7 @@
 #include "broker/inbound/api/groups.h"
 #include "broker/coordination/runtime/coordinators.h"
 #include "broker/inbound/api/audit_offsets.h"
+#include "broker/metadata/links.h"
 
 enum { VERSION_TOPIC_IDS = 10, VERSION_TXN_TOPIC_IDS = 6 };
 
@@ -15,13 +16,27 @@ static void cancel(struct krequest *r)
                       (struct kcoord_event){.type = KCOORD_GONE, .request = r->operation});
 }
 
-void kgroup_request_serve(struct khandlers *h, struct krequest *r, const int16_t *refused)
+bool krequest_is_of_link(const struct krequest *r)
+{
+    return slice_eq_str(r->head.client, KCOPY_CLIENT_ID) &&
+           krequest_may_cluster(r, KACL_CLUSTER_ACTION);
+}
+
+static void serve(struct khandlers *h, struct krequest *r, const int16_t *refused,
+                  enum korigin origin, bool rewinds)
 {
     struct kcoordinator_call *call = kcoordinator_call_of(r);
     call->request.refused = refused;
+    call->request.origin = origin;
+    call->request.rewinds = rewinds;
     r->operation = &call->request;
     r->cancel = cancel;
     kcoordinator_serve(&h->coordinators->groups, call);
+}
+
+void kgroup_request_serve(struct khandlers *h, struct krequest *r, const int16_t *refused)
+{
+    serve(h, r, refused, krequest_is_of_link(r) ? KORIGIN_LINK : KORIGIN_UNMARKED, false);
 }
 
 // The name is copied, because the topic may be deleted while the request waits.
@@ -84,12 +99,66 @@ void kserve_offset_delete(struct khandlers *h, struct krequest *r)
     kgroup_request_serve(h, r, keep_errors(r, &f));
 }
 
+// ---- offsets in mirrors
+
+enum korigin koffset_commit_origin(const struct khandlers *h, const struct offset_commit_request *q)
+{
+    for (int32_t i = 0; i < q->topics_n && h->meta->entities.links_n; i++) {
+        if (kmirror_writer(h->meta, ktopics_get(&h->meta->topics, q->topics[i].name)).p) {
+            return KORIGIN_HERE;
+        }
+    }
+    return KORIGIN_UNMARKED;
+}
+
+// A link's request may arrive after a promotion. Returns whether the topic is being cut back.
+static bool check_mirror(struct khandlers *h, struct refusals *f, struct slice topic,
+                         int32_t partitions_n)
+{
+    enum kmirror_state state = kmirror_of(h->meta, ktopics_get(&h->meta->topics, topic)).state;
+    int16_t error = state && state != KMIRROR_ENDED ? KERR_NONE : KCOPY_NO_MIRROR;
+    for (int32_t i = 0; i < partitions_n; i++) {
+        buf_put(&f->errors, &error, sizeof(error));
+        f->any |= error != KERR_NONE;
+    }
+    return state == KMIRROR_REWINDING;
+}
+
 void kserve_offset_commit(struct khandlers *h, struct krequest *r)
 {
-    const int16_t *refused = koffset_commit_refusals(r, r->msg);
+    const struct offset_commit_request *q = r->msg;
+    const int16_t *refused = koffset_commit_refusals(r, q);
     kaudit_offset_commit(h, r);
-    kgroup_request_serve(h, r, refused);
+    if (!krequest_is_of_link(r)) {
+        serve(h, r, refused, koffset_commit_origin(h, q), false);
+        return;
+    }
+    struct refusals f = {0};
+    bool rewinds = true;
+    for (int32_t i = 0; i < q->topics_n; i++) {
+        rewinds &= check_mirror(h, &f, q->topics[i].name, q->topics[i].partitions_n);
+    }
+    for (size_t i = 0; refused && i < f.errors.n / sizeof(*refused); i++) {
+        if (refused[i]) {
+            memcpy(f.errors.p + i * sizeof(*refused), &refused[i], sizeof(*refused));
+            f.any = true;
+        }
+    }
+    serve(h, r, keep_errors(r, &f), KORIGIN_LINK, rewinds);
 }
+
+void kserve_alter_share_group_offsets(struct khandlers *h, struct krequest *r)
+{
+    const struct alter_share_group_offsets_request *q = r->msg;
+    struct refusals f = {0};
+    bool is_copy = krequest_is_of_link(r), rewinds = is_copy;
+    for (int32_t i = 0; i < q->topics_n && is_copy; i++) {
+        rewinds &= check_mirror(h, &f, q->topics[i].topic_name, q->topics[i].partitions_n);
+    }
+    serve(h, r, keep_errors(r, &f), is_copy ? KORIGIN_LINK : KORIGIN_UNMARKED, rewinds);
+}
+
+// ---- the other requests
 
 void kfilter_list_groups(struct krequest *r, void *response)
 {
@@ -129,5 +198,4 @@ SERVE(describe_groups)
 SERVE(list_groups)
 SERVE(delete_groups)
 SERVE(share_group_describe)
-SERVE(alter_share_group_offsets)
 SERVE(delete_share_group_offsets)

@@ -179,6 +179,7 @@ void kserve_txn_offset_commit(struct khandlers *h, struct krequest *r)
                                               .client_id = r->head.client,
                                               .msg = commit,
                                               .refused = refused,
+                                              .origin = koffset_commit_origin(h, commit),
                                               .in_txn = true,
                                               .producer_id = q->producer_id,
                                               .producer_epoch = q->producer_epoch};

@@ -3,6 +3,7 @@
 // The audit of requests that change groups and transactions from outside.
 #include "broker/inbound/net/authorize.h"
 #include "broker/inbound/net/net.h"
+#include "broker/wire/copied_offsets.h"
 
 static void begin(struct krequest *r, enum kevent_kind kind, const char *does, struct slice group)
 {
@@ -48,6 +49,10 @@ void kaudit_alter_share_group_offsets(struct krequest *r,
                                       const struct alter_share_group_offsets_request *q)
 {
     begin(r, KEVENT_offsets_changed, "sets the offsets of", q->group_id);
+    if (slice_eq_str(r->head.client, KCOPY_CLIENT_ID) &&
+        krequest_may_cluster(r, KACL_CLUSTER_ACTION)) {
+        kaudit_mark_routine(r);
+    }
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct alter_share_group_offsets_request_topic *t = &q->topics[i];
         const char *topic = kaudit_text(r, t->topic_name);

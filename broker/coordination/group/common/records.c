@@ -29,9 +29,11 @@ static void put(struct krecords *s, bool has_value)
                s->c->frame.wall.ms);
 }
 
+// The origin is a byte behind the fields, which Kafka and earlier releases do not read. A tagged
+// field would need version 4, which Kafka knows only since 3.5.
 void krecords_encode_offset(struct buf *key, struct buf *value, struct slice group,
                             struct slice topic, int32_t partition,
-                            const struct offset_commit_value *v)
+                            const struct offset_commit_value *v, enum korigin origin)
 {
     struct offset_commit_key k = {group, topic, partition};
     kframe_encode(key, &kmsg_offset_commit_key, KRECORDS_KEY_OFFSET, &k);
@@ -44,6 +46,16 @@ void krecords_encode_offset(struct buf *key, struct buf *value, struct slice gro
         kframe_encode(value, &kmsg_offset_commit_value,
                       v->expire_timestamp == -1 ? VALUE : VALUE_WITH_EXPIRY, v);
     }
+    if (v && origin) {
+        buf_put_u8(value, (uint8_t)origin);
+    }
+}
+
+enum korigin krecords_get_origin(struct kin *rest)
+{
+    int8_t origin = kin_left(rest) ? kin_i8(rest) : 0;
+    return origin == KORIGIN_LINK || origin == KORIGIN_HERE ? (enum korigin)origin
+                                                            : KORIGIN_UNMARKED;
 }
 
 bool krecords_decode(struct kgroup_coord *c, struct kin *in, int16_t version,
@@ -55,19 +67,22 @@ bool krecords_decode(struct kgroup_coord *c, struct kin *in, int16_t version,
 }
 
 bool krecords_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
-                            struct offset_commit_key *k, struct offset_commit_value *v)
+                            struct offset_commit_key *k, struct offset_commit_value *v,
+                            enum korigin *origin)
 {
     struct kin in = kin_of(key), in_value = kin_of(value);
     int16_t version = kin_i16(&in), value_version = kin_i16(&in_value);
-    return version <= KRECORDS_KEY_OFFSET &&
-           krecords_decode(c, &in, version, &kmsg_offset_commit_key, k) &&
-           krecords_decode(c, &in_value, value_version, &kmsg_offset_commit_value, v);
+    bool ok = version <= KRECORDS_KEY_OFFSET &&
+              krecords_decode(c, &in, version, &kmsg_offset_commit_key, k) &&
+              krecords_decode(c, &in_value, value_version, &kmsg_offset_commit_value, v);
+    *origin = krecords_get_origin(&in_value);
+    return ok;
 }
 
 void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partition,
-                         const struct offset_commit_value *v)
+                         const struct offset_commit_value *v, enum korigin origin)
 {
-    krecords_encode_offset(&s->key, &s->value, s->g->id.name, topic, partition, v);
+    krecords_encode_offset(&s->key, &s->value, s->g->id.name, topic, partition, v, origin);
     put(s, v != NULL);
 }
 

@@ -50,14 +50,16 @@ struct krecords {
 void krecords_begin(struct krecords *s, struct kgroup *g, const struct kcoord_request *txn);
 // A NULL value makes a tombstone.
 void krecords_put_offset(struct krecords *s, struct slice topic, int32_t partition,
-                         const struct offset_commit_value *v);
+                         const struct offset_commit_value *v, enum korigin origin);
 // Encodes the key and the value of such a record.
 void krecords_encode_offset(struct buf *key, struct buf *value, struct slice group,
                             struct slice topic, int32_t partition,
-                            const struct offset_commit_value *v);
+                            const struct offset_commit_value *v, enum korigin origin);
 // Decodes the key and the value of an offset's record. Returns false if they cannot be read.
 bool krecords_decode_offset(struct kgroup_coord *c, struct slice key, struct slice value,
-                            struct offset_commit_key *k, struct offset_commit_value *v);
+                            struct offset_commit_key *k, struct offset_commit_value *v,
+                            enum korigin *origin);
+enum korigin krecords_get_origin(struct kin *rest); // of an offset's value, after its fields
 bool krecords_decode(struct kgroup_coord *c, struct kin *in, int16_t version,
                      const struct kmsg_struct *type, void *msg);
 void krecords_encode_group(struct buf *key, struct buf *value, struct kgroup *g,

@@ -279,6 +279,8 @@ void kmodern_start(struct kgroup *g); // at the end of a load
 
 // Returns the topics that the group subscribes to and that exist, sorted by id.
 struct kcatalog_list kmodern_topics(const struct kgroup *g);
+// In place of the hash, this says that a link has made the last change of a share group.
+#define KMODERN_COPIED INT64_C(0x72656576656c6e6b)
 int64_t kmodern_topics_hash(const struct kgroup *g);
 bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcatalog_topic *t);
 // Raises the group epoch if `changed`, or if a subscribed topic has changed. Returns whether it

@@ -159,7 +159,8 @@ int64_t kmodern_topics_hash(const struct kgroup *g)
 bool kmodern_refresh(struct kgroup *g, bool changed)
 {
     struct kmodern *s = g->modern;
-    bool is_current = s->topics_seen == g->coord->catalog.changes;
+    bool is_current =
+        s->topics_seen == g->coord->catalog.changes && s->topics_hash != KMODERN_COPIED;
     int64_t hash = is_current ? s->topics_hash : kmodern_topics_hash(g);
     s->topics_seen = g->coord->catalog.changes;
     if (!changed && hash == s->topics_hash) {

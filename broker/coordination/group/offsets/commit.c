@@ -62,7 +62,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
     for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         struct offset_commit_value v =
             value_of(t, c->frame.wall, has_ids ? id_of(c, q, at.topic) : NULL, p);
-        krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v);
+        krecords_put_offset(&s, q->topics[at.topic].name, p->partition_index, &v, r->origin);
         struct koffset *o = koffset_make(c, g, q->topics[at.topic].name, p->partition_index);
         o->born = o->known || o->pending ? o->born : c->frame.last_id + 1;
         o->pending++;
@@ -75,6 +75,7 @@ static void store(struct kgroup_coord *c, struct kgroup *g, struct kwaiter *t)
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
 {
     const struct offset_commit_request *q = w->base.waiter->request->msg;
+    enum korigin origin = w->base.waiter->request->origin;
     const struct offset_commit_request_partition *p;
     for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(w->base.waiter, &at));) {
         struct koffset *o = koffset_find(c, w->group, q->topics[at.topic].name, p->partition_index);
@@ -86,11 +87,11 @@ void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok)
         if (ok && w->base.waiter->request->in_txn) {
             // The offset stays pending until the transaction ends.
             krecords_encode_offset(&c->key, &c->value, w->group->id.name, koffset_topic(o),
-                                   p->partition_index, &v);
+                                   p->partition_index, &v, origin);
             ktxn_offset_add(w->group->part, w->base.waiter->request->producer_id, w->base.id,
                             buf_slice(&c->key), buf_slice(&c->value));
         } else {
-            koffset_settle(o, ok ? &v : NULL, w->base.id);
+            koffset_settle(o, ok ? &v : NULL, origin, w->base.id);
         }
     }
 }
@@ -115,18 +116,6 @@ static void fail_long_metadata(const struct kgroup_coord *c, struct kwaiter *t)
     for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
         if (ktext_length(p->committed_metadata) > (size_t)c->set.metadata_max) {
             kwaiter_fail(t, at.item, 1, KERR_OFFSET_METADATA_TOO_LARGE);
-        }
-    }
-}
-
-static void fail_known(struct kgroup_coord *c, const struct kgroup *g, struct kwaiter *t)
-{
-    const struct offset_commit_request *q = t->request->msg;
-    const struct offset_commit_request_partition *p;
-    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
-        const struct koffset *o = koffset_find(c, g, q->topics[at.topic].name, p->partition_index);
-        if (o && koffset_is_of(o, &q->topics[at.topic].topic_id)) {
-            kwaiter_fail(t, at.item, 1, KERR_DUPLICATE_RESOURCE);
         }
     }
 }
@@ -169,7 +158,8 @@ static void respond(struct kframe *f, const struct kwaiter *t)
     kframe_respond(f, t->request, a);
 }
 
-void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r)
+void kcommit_serve(struct kgroup_coord *c, const struct kcoord_request *r,
+                   void (*check)(const struct kgroup *g, struct kwaiter *t))
 {
     const struct offset_commit_request *q = r->msg;
     struct kwaiter *t = kwaiter_new(r, count_partitions(q), respond);
@@ -188,8 +178,8 @@ void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request
             const struct kgroup_ops *ops = kgroup_ops(g);
             if (!ops->check_commit) {
                 error = KERR_GROUP_ID_NOT_FOUND;
-            } else if (r->restores) {
-                fail_known(c, g, t);
+            } else if (check) {
+                check(g, t);
             } else {
                 error = ops->check_commit(g, t);
             }

@@ -7,29 +7,29 @@ enum { VERSION_GROUP_ERROR = 2, VERSION_MANY_GROUPS = 8, VERSION_TOPIC_IDS = 10 
 
 typedef struct offset_fetch_response_partition put_partition;
 
-static void put_offset(const struct koffset *o, bool require_stable, put_partition *to)
+static bool needs_stable(const struct kcoord_request *r)
+{
+    return ((const struct offset_fetch_request *)r->msg)->require_stable;
+}
+
+static void put_offset(const struct koffset *o, const struct kcoord_request *r, put_partition *to)
 {
     to->committed_offset = -1;
     to->metadata = SLICE_LIT("");
-    if (o && o->pending && require_stable) {
+    if (o && o->pending && needs_stable(r)) {
         to->error_code = KERR_UNSTABLE_OFFSET_COMMIT;
     } else if (o && o->known) {
         to->committed_offset = o->offset;
-        to->committed_leader_epoch = o->leader_epoch;
+        to->committed_leader_epoch =
+            r->origin == KORIGIN_LINK ? korigin_as_epoch((enum korigin)o->origin) : o->leader_epoch;
         to->metadata = o->metadata;
     }
 }
 
-// A topic that is unknown proves nothing, because the metadata may be late.
-static bool is_of_former_topic(const struct kgroup_coord *c, const struct koffset *o)
-{
-    const struct kcatalog_topic *t = kcatalog_get(&c->catalog, koffset_topic(o));
-    return t && t->partitions && !koffset_is_of(o, &t->id);
-}
-
 // With `by_id`, only the offsets of topics that exist are listed.
-static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool require_stable,
-                            bool by_id, struct offset_fetch_response_group *to)
+static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g,
+                            const struct kcoord_request *r, bool by_id,
+                            struct offset_fetch_response_group *to)
 {
     struct koffset **all = koffset_sorted(c, g);
     int32_t n = (int32_t)g->offsets.n;
@@ -39,7 +39,8 @@ static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool
     for (; *all; all++) {
         const struct kcatalog_topic *t =
             by_id ? kcatalog_get(&c->catalog, koffset_topic(*all)) : NULL;
-        if (!(*all)->known || is_of_former_topic(c, *all) || (by_id && (!t || !t->partitions))) {
+        if (!(*all)->known || koffset_is_of_former_topic(c, *all) ||
+            (by_id && (!t || !t->partitions))) {
             continue;
         }
         if (!topic || !slice_eq(topic->name, koffset_topic(*all))) {
@@ -50,13 +51,13 @@ static void put_all_offsets(struct kgroup_coord *c, const struct kgroup *g, bool
         }
         topic->partitions_n++;
         p->partition_index = koffset_partition(*all);
-        put_offset(*all, require_stable, p++);
+        put_offset(*all, r, p++);
     }
 }
 
 // `refused` has the errors of this group's partitions, or is NULL. Returns those of the next group.
 static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct kgroup *g,
-                                            bool require_stable,
+                                            const struct kcoord_request *r,
                                             const struct offset_fetch_request_group *from,
                                             const int16_t *refused,
                                             struct offset_fetch_response_group *to)
@@ -79,9 +80,10 @@ static const int16_t *put_requested_offsets(struct kgroup_coord *c, const struct
             const struct koffset *o =
                 g && !error ? koffset_find(c, g, requested->name, index) : NULL;
             bool is_of_another =
-                o && (is_of_former_topic(c, o) || !koffset_is_of(o, &requested->topic_id)) &&
-                !(o->pending && require_stable);
-            put_offset(is_of_another ? NULL : o, require_stable, p);
+                o &&
+                (koffset_is_of_former_topic(c, o) || !koffset_is_of(o, &requested->topic_id)) &&
+                !(o->pending && needs_stable(r));
+            put_offset(is_of_another ? NULL : o, r, p);
             p->error_code = error ? error : p->error_code;
         }
     }
@@ -123,9 +125,9 @@ void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request 
             to[i].error_code = kgroup_ops(g)->check_fetch(g, &from[i]);
         }
         if (from[i].topics) {
-            refused = put_requested_offsets(c, g, q->require_stable, &from[i], refused, &to[i]);
+            refused = put_requested_offsets(c, g, r, &from[i], refused, &to[i]);
         } else if (g) {
-            put_all_offsets(c, g, q->require_stable, r->version >= VERSION_TOPIC_IDS, &to[i]);
+            put_all_offsets(c, g, r, r->version >= VERSION_TOPIC_IDS, &to[i]);
         }
         if (to[i].error_code && r->version >= VERSION_GROUP_ERROR) {
             to[i].topics_n = 0;

@@ -33,6 +33,13 @@ bool koffset_is_of(const struct koffset *o, const struct kmsg_uuid *id)
            memcmp(id, &o->topic_id, sizeof(*id)) == 0;
 }
 
+// A topic that is unknown proves nothing, because the metadata may be late.
+bool koffset_is_of_former_topic(const struct kgroup_coord *c, const struct koffset *o)
+{
+    const struct kcatalog_topic *t = kcatalog_get(&c->catalog, koffset_topic(o));
+    return t && t->partitions && !koffset_is_of(o, &t->id);
+}
+
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
                              int32_t partition)
 {
@@ -109,9 +116,11 @@ void koffset_drop_all(struct kgroup *g)
     g->offsets.n = 0;
 }
 
-void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_t write)
+void koffset_set(struct koffset *o, const struct offset_commit_value *v, enum korigin origin,
+                 uint64_t write)
 {
     o->known = true;
+    o->origin = (uint8_t)origin;
     o->offset = v->offset;
     o->leader_epoch = v->leader_epoch;
     count(o, false);
@@ -123,11 +132,12 @@ void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_
     o->write = write;
 }
 
-void koffset_settle(struct koffset *o, const struct offset_commit_value *v, uint64_t write)
+void koffset_settle(struct koffset *o, const struct offset_commit_value *v, enum korigin origin,
+                    uint64_t write)
 {
     o->pending--;
     if (v && write >= o->write) {
-        koffset_set(o, v, write);
+        koffset_set(o, v, origin, write);
     } else if (!o->known && !o->pending) {
         koffset_drop(o->group->coord, o->group, o);
     }

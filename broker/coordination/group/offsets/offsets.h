@@ -20,6 +20,7 @@ struct koffset {
     int32_t leader_epoch;
     int32_t pending; // writes in flight and open transactions
     bool known;      // a commit is durable, so the other fields are valid
+    uint8_t origin;  // an enum korigin
     struct slice metadata;
     struct kmsg_uuid topic_id; // null if the commit has named the topic only by its name
     int64_t commit_ms;
@@ -40,18 +41,21 @@ struct ktxn_offset {
 
 // Whether the offset may be of the topic with this id. A null id on either side matches any.
 bool koffset_is_of(const struct koffset *o, const struct kmsg_uuid *id);
+bool koffset_is_of_former_topic(const struct kgroup_coord *c, const struct koffset *o);
 struct slice koffset_topic(const struct koffset *o);
 int32_t koffset_partition(const struct koffset *o);
 struct koffset *koffset_find(struct kgroup_coord *c, const struct kgroup *g, struct slice topic,
                              int32_t partition);
 struct koffset *koffset_make(struct kgroup_coord *c, struct kgroup *g, struct slice topic,
                              int32_t partition); // or returns the existing offset
-void koffset_set(struct koffset *o, const struct offset_commit_value *v, uint64_t write);
+void koffset_set(struct koffset *o, const struct offset_commit_value *v, enum korigin origin,
+                 uint64_t write);
 void koffset_drop(struct kgroup_coord *c, struct kgroup *g, struct koffset *o);
 void koffset_drop_all(struct kgroup *g); // with their table
 size_t kmemory_offset_size(const struct kgroup *g, struct slice topic, struct slice metadata);
 // A write or a transaction has ended. `v` is NULL if it has failed.
-void koffset_settle(struct koffset *o, const struct offset_commit_value *v, uint64_t write);
+void koffset_settle(struct koffset *o, const struct offset_commit_value *v, enum korigin origin,
+                    uint64_t write);
 void koffset_visit_all(const struct kgroup *g, kgroup_position_fn *visit, void *ctx);
 // Returns the offsets sorted by topic and partition, followed by NULL.
 struct koffset **koffset_sorted(struct kgroup_coord *c, const struct kgroup *g);
@@ -69,7 +73,9 @@ struct kcommit_cursor {
 
 const struct offset_commit_request_partition *kcommit_next(const struct kwaiter *t,
                                                            struct kcommit_cursor *at);
-void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
+// `check` takes the place of the check_commit of the group's type, unless it is NULL.
+void kcommit_serve(struct kgroup_coord *c, const struct kcoord_request *r,
+                   void (*check)(const struct kgroup *g, struct kwaiter *t));
 void kcommit_on_written(struct kgroup_coord *c, const struct kwrite *w, bool ok);
 void kgroup_on_offset_fetch(struct kgroup_coord *c, const struct kcoord_request *r);
 

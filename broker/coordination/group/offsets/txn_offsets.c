@@ -39,7 +39,8 @@ void ktxn_offsets_restore(struct kgroup_coord *c, struct kgroup_part *part)
         next = TAILQ_NEXT(o, link);
         struct offset_commit_key k;
         struct offset_commit_value v;
-        if (!krecords_decode_offset(c, o->key, o->value, &k, &v) ||
+        enum korigin origin;
+        if (!krecords_decode_offset(c, o->key, o->value, &k, &v, &origin) ||
             kframe_partition(&c->frame, k.group) != part->index) {
             ktxn_offset_drop(part, o);
             continue;
@@ -53,12 +54,13 @@ static void end(struct kgroup_coord *c, const struct ktxn_offset *open, bool com
 {
     struct offset_commit_key k;
     struct offset_commit_value v;
+    enum korigin origin;
     // it was encoded or decoded before
-    must(krecords_decode_offset(c, open->key, open->value, &k, &v));
+    must(krecords_decode_offset(c, open->key, open->value, &k, &v, &origin));
     struct kgroup *g = kgroup_find(c, k.group);
     struct koffset *o = g ? koffset_find(c, g, k.topic, k.partition) : NULL;
     if (o && o->born <= open->write) { // else it was deleted meanwhile
-        koffset_settle(o, commit ? &v : NULL, open->write);
+        koffset_settle(o, commit ? &v : NULL, origin, open->write);
     }
 }
 

@@ -87,7 +87,7 @@ void kgroup_on_share_describe(struct kgroup_coord *c, const struct kcoord_reques
 // ---- share partitions
 
 // Returns whether the topic has a partition that is ready.
-static bool list_partitions(struct kframe *f, const struct kshare_topic *t,
+static bool list_partitions(struct kframe *f, const struct kshare_topic *t, enum korigin origin,
                             struct describe_share_group_offsets_response_topic *to)
 {
     to->topic_name = t->name;
@@ -96,6 +96,7 @@ static bool list_partitions(struct kframe *f, const struct kshare_topic *t,
         kframe_make(f, &kmsg_describe_share_group_offsets_response_partition, t->marks_n);
     for (int32_t i = 0; i < t->marks_n; i++) {
         if (t->marks[i] == KSHARE_READY) {
+            to->partitions[to->partitions_n].leader_epoch = korigin_as_epoch(origin);
             to->partitions[to->partitions_n++].partition_index = i;
         }
     }
@@ -122,7 +123,7 @@ void kgroup_on_list_share_partitions(struct kgroup_coord *c, const struct kcoord
     for (const struct kshare_topic *t = s ? TAILQ_FIRST(&s->topics) : NULL; t;
          t = TAILQ_NEXT(t, link)) {
         to->topics_n += kcatalog_get_id(&c->catalog, &t->id) &&
-                        list_partitions(f, t, &to->topics[to->topics_n]);
+                        list_partitions(f, t, kshare_group_origin(g), &to->topics[to->topics_n]);
     }
     kframe_respond(f, r, a);
 }

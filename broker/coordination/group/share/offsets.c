@@ -28,9 +28,10 @@ static struct slice message_of(struct kgroup_coord *c, struct slice group_id, in
 }
 
 // The members of a group wait for the state of an undeleted topic, so they are no obstacle to it.
+// A link may add partitions.
 static int16_t check_idle(struct kgroup *g, const struct kwaiter *t)
 {
-    if (kgroup_members(g) && !t->request->restores) {
+    if (kgroup_members(g) && !t->request->restores && t->request->origin != KORIGIN_LINK) {
         return KERR_NON_EMPTY_GROUP;
     }
     if (g->modern && kshare_group_of(g)->errand) {
@@ -58,6 +59,44 @@ static struct kgroup *find_idle(struct kgroup_coord *c, struct slice id, bool cr
 }
 
 // ---- AlterShareGroupOffsets
+
+enum korigin kshare_group_origin(const struct kgroup *g)
+{
+    const struct kmodern *s = g->modern;
+    bool is_blank = !s || !s->share || !s->share->ids.n;
+    bool is_copy = !kgroup_members(g) && (is_blank || s->topics_hash == KMODERN_COPIED);
+    return is_copy ? KORIGIN_LINK : KORIGIN_HERE;
+}
+
+// Returns whether the link may replace the group's offsets. If not, it gets only new partitions.
+static bool check_copies(struct kgroup *g, struct kwaiter *t)
+{
+    const struct alter_share_group_offsets_request *q = t->request->msg;
+    bool has_members = kgroup_members(g);
+    bool may = t->request->rewinds ? !has_members : kshare_group_origin(g) == KORIGIN_LINK;
+    for (int32_t i = 0, item = 1; i < q->topics_n; i++) {
+        const struct kcatalog_topic *topic = topic_named(g->coord, q->topics[i].topic_name);
+        const struct kshare_topic *own = topic && !may ? kshare_topics_find(g, &topic->id) : NULL;
+        for (int32_t k = 0; k < q->topics[i].partitions_n; k++, item++) {
+            int32_t index = q->topics[i].partitions[k].partition_index;
+            kwaiter_fail(t, item, 1,
+                         t->request->refused ? t->request->refused[item - 1] : KERR_NONE);
+            if (index >= 0 && kshare_topic_mark(own, index) == KSHARE_READY) {
+                kwaiter_fail(t, item, 1, has_members ? KCOPY_HAS_MEMBERS : KCOPY_IS_OWN);
+            }
+        }
+    }
+    return may;
+}
+
+static bool is_anything_left(const struct kwaiter *t)
+{
+    int32_t item = 1;
+    while (item < t->items_n && t->errors[item]) {
+        item++;
+    }
+    return item < t->items_n;
+}
 
 static void respond_to_alter(struct kframe *f, const struct kwaiter *t)
 {
@@ -101,7 +140,7 @@ static void alter_topic(struct kerrand *e, struct kwaiter *t, int32_t item,
             kwaiter_fail(t, item, 1, KERR_UNKNOWN_TOPIC_OR_PARTITION);
         } else if (!own || offset < -1) {
             kwaiter_fail(t, item, 1, own ? KERR_INVALID_REQUEST : KERR_POLICY_VIOLATION);
-        } else {
+        } else if (!t->errors[item]) {
             own->marks[index] = own->marks[index] ? own->marks[index] : KSHARE_INITIALIZING;
             kerrand_add(e, topic, index, item, offset);
         }
@@ -119,12 +158,16 @@ void kgroup_on_alter_share_offsets(struct kgroup_coord *c, const struct kcoord_r
     }
     struct kwaiter *t = kwaiter_new(r, items_n, respond_to_alter);
     struct kgroup *g = find_idle(c, q->group_id, true, t);
-    if (g && items_n > 1) {
+    bool is_copy = g && r->origin == KORIGIN_LINK && check_copies(g, t);
+    if (g && is_anything_left(t)) {
         if (!g->modern) {
             kmodern_put(g, KGROUP_SHARE, KMODERN_EPOCH, SLICE_NULL,
                         &(struct share_group_metadata_value){.epoch = 1});
         }
         kmodern_on_members_left(g);
+        if (is_copy) {
+            kmodern_put_epoch(g, g->modern->epoch, KMODERN_COPIED);
+        }
         struct kerrand *e = kerrand_new(g, KERRAND_ALTER);
         for (int32_t i = 0, item = 1; i < q->topics_n; item += q->topics[i++].partitions_n) {
             alter_topic(e, t, item, &q->topics[i]);

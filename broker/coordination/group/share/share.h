@@ -116,6 +116,8 @@ void kgroup_on_share_heartbeat(struct kgroup_coord *c, const struct kcoord_reque
 void kgroup_on_share_describe(struct kgroup_coord *c, const struct kcoord_request *r);
 // Responds with the share partitions of the request's only group, without their offsets.
 void kgroup_on_list_share_partitions(struct kgroup_coord *c, const struct kcoord_request *r);
+// A share group's state has no room for a mark, so all of its offsets have the same origin.
+enum korigin kshare_group_origin(const struct kgroup *g);
 void kgroup_on_alter_share_offsets(struct kgroup_coord *c, const struct kcoord_request *r);
 void kgroup_on_delete_share_offsets(struct kgroup_coord *c, const struct kcoord_request *r);
 // Deletes an empty share group for an item of DeleteGroups. Returns the number of its partitions.
