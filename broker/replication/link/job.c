@@ -14,7 +14,7 @@ enum { TIMEOUT_MS = 15000, TROUBLE_MAX = 600 };
 
 void *klink_job_new(struct kkeeper *k, struct slice name, size_t size)
 {
-    k->own = k->own ? k->own : kclient_new_own(k->admin->peers, "reeve-link", TIMEOUT_MS);
+    k->own = k->own ? k->own : kclient_new_own(k->admin->peers, KCOPY_CLIENT_ID, TIMEOUT_MS);
     if (!k->own) {
         return NULL;
     }

@@ -7,6 +7,7 @@
 #include "broker/replication/link/keeper.h"
 #include "broker/replication/link/losses.h"
 #include "broker/replication/link/selection.h"
+#include "broker/replication/link/snapshot.h"
 
 #define KLINK_RESUMED "resumed" // the value of KLINK_PAUSED if all mirrors had ended by then
 #define KLINK_NOT_COPIED                                                                        \
@@ -126,14 +127,17 @@ struct kconfig klink_take_over_acls(struct klink_job *j, const struct klink_conf
                                     const struct describe_acls_response *theirs,
                                     const struct slice *topics, int32_t topics_n);
 
-// The offsets that groups have had at the source.
-struct klink_marks {
-    struct klink_mark *v;
-    size_t n, sorted_n, cap;
+// What one round of copying offsets leaves to the next.
+struct klink_following {
+    struct arena mem;
+    struct klink_snapshot last; // of the source
+    bool is_known;
+    struct mono as_of; // the offsets here are no older, or the first round was then
 };
 
-struct klink_marks *kkeeper_marks(const struct kkeeper *k,
-                                  struct slice link); // NULL: not in charge
+void klink_following_clear(struct klink_following *f);
+struct klink_following *kkeeper_following(const struct kkeeper *k,
+                                          struct slice link); // NULL: not in charge
 enum klink_groups_task {
     KLINK_GROUPS_FOLLOW,  // copies the offsets
     KLINK_GROUPS_LAST,    // the same before mirrors end; each group that still lacks some is a loss

@@ -24,7 +24,7 @@ struct kkept {
     struct slice name, client; // copies
     struct kforeign *foreign;  // or NULL
     struct routine copying, settling;
-    struct klink_marks marks;
+    struct klink_following following;
     struct klink_turns turns;
     struct klink_losses losses, known; // of the round that runs, and of the last complete one
     struct arena losses_mem, known_mem;
@@ -190,10 +190,10 @@ static struct kkept *find(const struct kkeeper *k, struct slice name)
     return x;
 }
 
-struct klink_marks *kkeeper_marks(const struct kkeeper *k, struct slice link)
+struct klink_following *kkeeper_following(const struct kkeeper *k, struct slice link)
 {
     struct kkept *x = find(k, link);
-    return x ? &x->marks : NULL;
+    return x ? &x->following : NULL;
 }
 
 const struct klink_losses *kkeeper_losses(const struct kkeeper *k, struct slice link)
@@ -205,6 +205,7 @@ const struct klink_losses *kkeeper_losses(const struct kkeeper *k, struct slice 
 static void stop_copying(struct kkept *x)
 {
     end(&x->copying);
+    klink_following_clear(&x->following);
     kforeign_release(&x->foreign);
     ktext_drop(&x->client);
 }
@@ -214,7 +215,6 @@ static void free_kept(struct kkept *x)
     stop_copying(x);
     end(&x->settling);
     ktext_drop(&x->name);
-    mem_free(x->marks.v);
     klink_forget_troubled(&x->turns);
     arena_fini(&x->losses_mem);
     arena_fini(&x->known_mem);
@@ -285,6 +285,9 @@ struct describe_links_response *kkeeper_describe_links(const struct kkeeper *k, 
     struct describe_links_response *r = kmirrors_describe(k->mirrors, link, mem);
     for (struct describe_links_link *to = r->links; to < r->links + r->links_n; to++) {
         const struct kkept *x = find(k, to->name);
+        if (x && x->following.is_known) {
+            to->offsets_lag_ms = mono_diff_ms(k->meta->env->now, x->following.as_of);
+        }
         to->troubles = arena_alloc(mem, 2 * sizeof(x->copying.troubles));
         for (int i = 0; x && i < 2; i++) {
             const struct routine *from = i ? &x->settling : &x->copying;
