@@ -67,9 +67,10 @@ struct klink_conf klink_conf_get(const struct kmetadata *meta, struct slice name
                                .source_prefix = text_of(e, KLINK_SOURCE_PREFIX),
                                .is_archive = is_archive,
                                .has_own_retention = has_own_retention,
-                               .start = !start.n                     ? KLINK_START_FIRST
-                                        : slice_eq_str(start, "end") ? KLINK_START_END
-                                                                     : number_of(start),
+                               .start = !start.n ? KLINK_START_FIRST
+                                        : slice_has_prefix(start, SLICE_LIT("end"))
+                                            ? KLINK_START_END
+                                            : number_of(start),
                                .copies_acls = slice_eq_str(text_of(e, KLINK_ACLS), "true"),
                                .is_paused = slice_eq_str(text_of(e, KLINK_PAUSED), "true"),
                                .rate = number_of(text_of(e, KLINK_RATE)),

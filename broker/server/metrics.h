@@ -28,7 +28,7 @@ struct kmetrics_cursor {
     } replicas; // the first section counts them
     struct kmetrics_link {
         uint64_t key; // 0: unused
-        int64_t lag, lag_ms, skipped, troubles;
+        int64_t lag, lag_ms, skipped, troubles, orphans;
         int32_t mirrors[KMIRROR_STATES];
     } links[KLIMIT_LINKS + 1]; // the last one is for links that are replaced during a page
 };

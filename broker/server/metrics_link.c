@@ -3,11 +3,12 @@
 // The part of /metrics that is about links. Only a cluster with a link has it. No label names a
 // topic, so the limit of links bounds the samples.
 #include "base/hash.h"
+#include "broker/replication/link/review.h"
 #include "broker/server/metrics_page.h"
 
 enum { MIRROR_COST = 2 * KMETRICS_SAMPLE_COST }; // of reading its state from the metadata
 
-enum { LAG_RECORDS, LAG_SECONDS, BYTES, SKIPPED, TROUBLES, PAUSED, FAMILIES };
+enum { LAG_RECORDS, LAG_SECONDS, BYTES, SKIPPED, TROUBLES, PAUSED, ORPHANS, OFFSETS_LAG, FAMILIES };
 
 static const struct {
     const char *name, *type, *help;
@@ -21,7 +22,11 @@ static const struct {
                  "offsets that the source had deleted before they were copied"},
     [TROUBLES] = {"reeve_broker_link_troubles", "gauge",
                   "partitions and other parts of the link that are failing"},
-    [PAUSED] = {"reeve_broker_link_paused", "gauge", "1 while the link is paused"}};
+    [PAUSED] = {"reeve_broker_link_paused", "gauge", "1 while the link is paused"},
+    [ORPHANS] = {"reeve_broker_link_orphaned_mirrors", "gauge",
+                 "stopped mirrors whose topic was deleted at the source, or is excluded"},
+    [OFFSETS_LAG] = {"reeve_broker_link_offsets_lag_seconds", "gauge",
+                     "how old the copied offsets of groups may be"}};
 
 // ---- the tally
 
@@ -49,7 +54,7 @@ static void tally_partition(struct kmetrics_page *p, struct kreplica *of, size_t
     struct describe_links_partition is = kmirrors_describe_partition(of);
     struct kmetrics_link *n = tally_of(p, m.link);
     n->skipped += is.skipped;
-    n->troubles += is.trouble.p != NULL;
+    n->troubles += is.trouble.p && !klink_is_orphan(m.state, m.why);
     if (m.state == KMIRROR_COPYING) {
         n->lag += is.source_end > is.end ? is.source_end - is.end : 0;
         n->lag_ms = is.lag_ms > n->lag_ms ? is.lag_ms : n->lag_ms;
@@ -62,7 +67,9 @@ static void tally_topic(struct kmetrics_page *p, const struct ktopic *t, size_t 
     struct kmirror m = kmirror_of(&p->b->meta, t);
     p->cost += MIRROR_COST;
     if (m.state && !t->image->deleting) {
-        tally_of(p, m.link)->mirrors[m.state]++;
+        struct kmetrics_link *n = tally_of(p, m.link);
+        n->mirrors[m.state]++;
+        n->orphans += klink_is_orphan(m.state, m.why);
     }
 }
 
@@ -82,7 +89,9 @@ static double value_of(const struct describe_links_link *l, const struct kmetric
                                   [BYTES] = (double)l->bytes,
                                   [SKIPPED] = (double)n->skipped,
                                   [TROUBLES] = (double)(n->troubles + l->troubles_n),
-                                  [PAUSED] = l->is_paused};
+                                  [PAUSED] = l->is_paused,
+                                  [ORPHANS] = (double)n->orphans,
+                                  [OFFSETS_LAG] = (double)l->offsets_lag_ms / 1000};
     return all[what];
 }
 
@@ -96,6 +105,9 @@ void kmetrics_put_links(struct kbroker *b, struct kmetrics_page *page)
     for (size_t what = 0; r->links_n && what < FAMILIES; what++) {
         (void)prom_family(p, families[what].name, families[what].type, families[what].help);
         for (int32_t i = 0; i < r->links_n; i++) {
+            if (what == OFFSETS_LAG && r->links[i].offsets_lag_ms < 0) {
+                continue;
+            }
             prom_put_label(&labels, "link", r->links[i].name);
             prom_sample(p, families[what].name, &labels,
                         value_of(&r->links[i], tally_of(page, r->links[i].name), what));

@@ -169,6 +169,37 @@ static void print_partitions(struct kshell *k, const struct kmanage_link *l)
     kshell_table(k, &t);
 }
 
+static void print_if_set(struct kshell *k, const char *name, struct slice text)
+{
+    if (text.n) {
+        kshell_fact(k, name, kshell_text(k, text));
+    }
+}
+
+static void print_options(struct kshell *k, const struct kmanage_link *l)
+{
+    const struct describe_links_link *is = l->is;
+    struct slice *own = arena_alloc(&k->mem, (size_t)(l->mirrors_n + 1) * sizeof(*own));
+    int32_t own_n = 0;
+    for (const struct kmanage_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
+        own[own_n] = m->topic;
+        own_n += m->is->is_own && m->state != KMIRROR_ENDED;
+    }
+    print_if_set(k, "prefix", is->prefix);
+    print_if_set(k, "from prefix", is->source_prefix);
+    if (is->start != KLINK_START_FIRST) {
+        kshell_fact(k, "start", is->start < 0 ? "latest" : kshell_time_text(k, is->start));
+    }
+    if (is->is_archive) {
+        kshell_fact(k, "archive", "nothing at the source shortens the mirrors");
+    }
+    if (own_n) {
+        kshell_fact(k, "reversed",
+                    arena_fmt(&k->mem, "no setting or trim of the source applies to %s",
+                              kshell_names_text(k, "topic", own, own_n)));
+    }
+}
+
 static void print_link(struct kshell *k, const struct kmanage_link *l)
 {
     const struct describe_links_link *is = l->is;
@@ -178,8 +209,14 @@ static void print_link(struct kshell *k, const struct kmanage_link *l)
                 arena_fmt(&k->mem, "%s, cluster %s", kshell_text(k, is->from),
                           kshell_text(k, is->source_cluster_id)));
     kshell_fact(k, "topics", kshell_text(k, is->topics));
+    print_if_set(k, "  except", is->excluded_topics);
     kshell_fact(k, "groups", kshell_text(k, is->groups));
+    print_if_set(k, "  except", is->excluded_groups);
+    if (l->offsets_lag_ms >= 0) {
+        kshell_fact(k, "  lag", kshell_duration_text(k, l->offsets_lag_ms));
+    }
     kshell_fact(k, "ACLs", is->copies_acls ? "copied" : "not copied");
+    print_options(k, l);
     if (is->rate > 0) {
         kshell_fact(k, "rate",
                     arena_fmt(&k->mem, "%s/s for each broker", kshell_bytes_text(k, is->rate)));
@@ -238,6 +275,10 @@ static int name_troubles(struct kshell *k, const struct kmanage_link *l)
     if (has_stopped) {
         out_note(&k->out, "`link resume` tries a stopped mirror again, `link failover` makes it "
                           "writable, and after `topic delete` it is copied anew");
+    }
+    if (l->lag.skipped > 0) {
+        out_note(&k->out, "the source has deleted offsets before they were copied; `link "
+                          "acknowledge` sets their count back");
     }
     return is_failing ? CLI_NO : CLI_OK;
 }

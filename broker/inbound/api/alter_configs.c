@@ -16,6 +16,8 @@
 #include "broker/metadata/stored_settings.h"
 #include "broker/metadata/tier_rules.h"
 #include "broker/outbound/changes/change.h"
+#include "broker/replication/link/upkeep.h"
+#include "broker/wire/copied_offsets.h"
 
 // The changes for one resource.
 struct changes {
@@ -112,7 +114,14 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
     struct buf why = {0};
     struct kconfig kept = {t->image->settings, c->keep ? t->image->settings_n : 0};
     struct kconfig after = kconfig_after(kept, v, c->n, &mem);
-    if (!kconfig_check_all(h->meta, c->name, after, &why)) {
+    bool is_of_link = slice_eq_str(krequest_of(op->owner)->head.client, KCOPY_CLIENT_ID);
+    const char *undone = is_of_link ? NULL : klink_find_overwritten(h->meta, t, after, &mem);
+    if (undone) {
+        kpending_refuse(op, i, KERR_POLICY_VIOLATION,
+                        "the topic is a mirror, and the link %.*s would undo this change of %s; "
+                        "use `reeve kafka link alter --set`",
+                        SLICE_ARG(kmirror_writer(h->meta, t)), undone);
+    } else if (!kconfig_check_all(h->meta, c->name, after, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     } else if (validate_only) {
         i->done = true;

@@ -3,7 +3,9 @@
 // CreatePartitions: adds partitions to topics that exist.
 #include "broker/inbound/api/creation.h"
 #include "broker/metadata/brokers.h"
+#include "broker/metadata/links.h"
 #include "broker/outbound/changes/change.h"
+#include "broker/wire/copied_offsets.h"
 
 enum { VERSION_STRICT_QUOTA = 3 };
 
@@ -19,6 +21,11 @@ static const struct kcluster_topic *check_growth(const struct khandlers *h, stru
                         "This server does not host this topic-partition.");
     } else if (t->image->deleting) {
         kpending_refuse(op, i, KERR_INVALID_TOPIC, "the topic is being deleted");
+    } else if (kmirror_writer(h->meta, t).p &&
+               !slice_eq_str(krequest_of(op->owner)->head.client, KCOPY_CLIENT_ID)) {
+        kpending_refuse(op, i, KERR_POLICY_VIOLATION,
+                        "the topic is a mirror of the link %.*s; add the partitions at its source",
+                        SLICE_ARG(kmirror_writer(h->meta, t)));
     } else if (i->partitions == t->image->partitions_n) {
         kpending_refuse(op, i, KERR_INVALID_PARTITIONS, "Topic already has %d partition(s).",
                         i->partitions);

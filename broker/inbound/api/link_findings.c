@@ -5,6 +5,7 @@
 #include "broker/inbound/api/findings.h"
 #include "broker/metadata/links.h"
 #include "broker/replication/link/keeper.h"
+#include "broker/replication/link/review.h"
 
 // A trouble lasts when its partition is behind by the shorter of these times.
 enum { LASTING_MS = 30000, LASTING_SYNCS = 6 };
@@ -31,10 +32,11 @@ static const char *others(const struct cases *c, struct arena *mem)
 
 static void find_in(const struct describe_links_link *l, int64_t lasting_ms, struct kfindings *to)
 {
-    struct cases stopped = {0}, skipping = {0}, failing = {0};
+    struct cases stopped = {0}, orphaned = {0}, skipping = {0}, failing = {0};
     for (const struct describe_links_mirror *m = l->mirrors; m < l->mirrors + l->mirrors_n; m++) {
-        bool has_work = !l->is_paused || m->state != KMIRROR_COPYING;
-        count(&stopped, m->state == KMIRROR_STOPPED, m, NULL);
+        bool is_orphan = klink_is_orphan((enum kmirror_state)m->state, m->why);
+        bool has_work = !is_orphan && (!l->is_paused || m->state != KMIRROR_COPYING);
+        count(is_orphan ? &orphaned : &stopped, m->state == KMIRROR_STOPPED, m, NULL);
         for (int32_t i = 0; i < m->partitions_n; i++) {
             const struct describe_links_partition *p = &m->partitions[i];
             count(&skipping, p->skipped > 0, m, p);
@@ -48,6 +50,12 @@ static void find_in(const struct describe_links_link *l, int64_t lasting_ms, str
                       SLICE_ARG(l->name), SLICE_ARG(stopped.mirror->topic),
                       others(&stopped, &to->mem), SLICE_ARG(stopped.mirror->why));
     }
+    if (orphaned.n) {
+        kfindings_add(to, "mirror_orphaned", KFINDING_NOTICE,
+                      "the link %.*s keeps %.*s%s until you delete it or fail it over: %.*s",
+                      SLICE_ARG(l->name), SLICE_ARG(orphaned.mirror->topic),
+                      others(&orphaned, &to->mem), SLICE_ARG(orphaned.mirror->why));
+    }
     if (failing.n) {
         kfindings_add(to, "link_fails", KFINDING_DEGRADED,
                       "broker %d cannot mirror %.*s-%d%s for the link %.*s, and retries: %.*s",
@@ -58,7 +66,8 @@ static void find_in(const struct describe_links_link *l, int64_t lasting_ms, str
     if (skipping.n) {
         kfindings_add(to, "mirror_skipped", KFINDING_NOTICE,
                       "the source of the link %.*s has deleted records of %.*s-%d%s before they "
-                      "were copied; raise the retention there, or the link's rate",
+                      "were copied; raise the retention there or the link's rate, and run `reeve "
+                      "kafka link acknowledge`",
                       SLICE_ARG(l->name), SLICE_ARG(skipping.mirror->topic),
                       skipping.partition->index, others(&skipping, &to->mem));
     }

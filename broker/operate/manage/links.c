@@ -103,7 +103,9 @@ static bool is_same(const struct describe_links_link *a, const struct describe_l
     return slice_eq(a->from, b->from) && slice_eq(a->topics, b->topics) &&
            slice_eq(a->groups, b->groups) && a->copies_acls == b->copies_acls &&
            a->is_paused == b->is_paused && a->rate == b->rate && a->replicas == b->replicas &&
-           a->settings_n == b->settings_n;
+           a->settings_n == b->settings_n && slice_eq(a->excluded_topics, b->excluded_topics) &&
+           slice_eq(a->excluded_groups, b->excluded_groups) && a->start == b->start &&
+           a->is_archive == b->is_archive;
 }
 
 static void join_mirrors(struct ktask *t, struct kmanage_link *l, struct view *v, int32_t n,
@@ -123,8 +125,11 @@ static void join_mirrors(struct ktask *t, struct kmanage_link *l, struct view *v
 static struct kmanage_link join_link(struct ktask *t, const struct view *v, int32_t n,
                                      int32_t brokers_n)
 {
-    struct kmanage_link l = {
-        .name = v->name, .is = v->link, .is_agreed = n == brokers_n, .lag = unknown};
+    struct kmanage_link l = {.name = v->name,
+                             .is = v->link,
+                             .is_agreed = n == brokers_n,
+                             .offsets_lag_ms = -1,
+                             .lag = unknown};
     size_t troubles_n = 0, all = 0;
     for (int32_t i = 0; i < n; i++) {
         troubles_n += (size_t)v[i].link->troubles_n;
@@ -136,6 +141,9 @@ static struct kmanage_link join_link(struct ktask *t, const struct view *v, int3
     for (const struct view *x = v; x < v + n; x++) {
         l.is_agreed &= is_same(x->link, l.is);
         kmanage_add(&l.bytes, x->link->bytes);
+        if (x->link->offsets_lag_ms > l.offsets_lag_ms) {
+            l.offsets_lag_ms = x->link->offsets_lag_ms;
+        }
         for (int32_t i = 0; i < x->link->troubles_n; i++) {
             l.troubles[l.troubles_n++] = x->link->troubles[i];
         }

@@ -40,7 +40,8 @@ struct kmanage_link {
     int32_t counts[KMIRROR_STATES];
     struct slice *troubles;
     int32_t troubles_n;
-    int64_t bytes; // copied since the start of each broker
+    int64_t bytes;          // copied since the start of each broker
+    int64_t offsets_lag_ms; // of the groups; -1: unknown, or none are copied
     struct kmanage_link_lag lag;
 };
 
@@ -62,9 +63,11 @@ const char *kmanage_link_state(const struct kmanage_link *l);
 
 // {"name": "east", "from": "kafka1:9092", "source_cluster_id": "base64", "topics": "orders.*",
 //  "groups": ".*", "acls": false, "paused": false, "rate": null, "replicas": null,
+//  "excluded_topics": "", "excluded_groups": "", "prefix": "", "source_prefix": "",
+//  "start": "earliest", "latest" or a time in ms, "archive": false, "offsets_lag_ms": 4000,
 //  "settings": {"retention.ms": "60000"}, "state": "ok", "bytes": 70000, LAG, "troubles": [],
 //  "mirrors": [{"topic": "orders", "state": "copying", "since_ms": 1795255872000, "why": null,
-//    "trouble": null, "partition_count": 6, "unreported": 0, LAG, "ends": [],
+//    "own": false, "trouble": null, "partition_count": 6, "unreported": 0, LAG, "ends": [],
 //    "partitions": [{"partition": 0, "leader": 1, "end_offset": 200, "source_end_offset": 210, LAG,
 //      "trouble": null}]}]}
 // LAG is "lag": 10, "lag_ms": 40, "skipped": 0.

@@ -33,6 +33,7 @@ static void put_mirror(struct json *j, const struct kmanage_mirror *m, bool with
     json_text(j, "state", slice_str(kmirror_state_name(m->state)));
     json_int(j, "since_ms", m->is->since_ms);
     json_text_or_null(j, "why", m->state == KMIRROR_STOPPED ? m->is->why : SLICE_NULL);
+    json_bool(j, "own", m->is->is_own);
     json_text_or_null(j, "trouble", m->trouble);
     json_int(j, "partition_count", m->is->partition_count);
     json_int(j, "unreported", m->unreported);
@@ -60,6 +61,17 @@ static void put_link(struct json *j, const struct kmanage_link *l, bool with_par
     json_bool(j, "paused", l->is->is_paused);
     json_int_or_null(j, "rate", l->is->rate ? l->is->rate : -1);
     json_int_or_null(j, "replicas", l->is->replicas ? l->is->replicas : -1);
+    json_text(j, "excluded_topics", l->is->excluded_topics);
+    json_text(j, "excluded_groups", l->is->excluded_groups);
+    json_text(j, "prefix", l->is->prefix);
+    json_text(j, "source_prefix", l->is->source_prefix);
+    if (l->is->start < 0) {
+        json_text(j, "start", slice_str(l->is->start == KLINK_START_END ? "latest" : "earliest"));
+    } else {
+        json_int(j, "start", l->is->start);
+    }
+    json_bool(j, "archive", l->is->is_archive);
+    json_int_or_null(j, "offsets_lag_ms", l->offsets_lag_ms);
     json_begin_object(j, "settings");
     for (int32_t i = 0; i < l->is->settings_n; i++) {
         json_key(j, l->is->settings[i].name);

@@ -6,6 +6,7 @@
 #include "broker/metadata/acl.h"
 #include "broker/metadata/brokers.h"
 #include "broker/replication/link/alter.h"
+#include "broker/replication/link/creation.h"
 
 enum { KEYS_MAX = 16, PATTERN_MAX = 16384, FROM_MAX = 4096, ANSWER_MS = 3000 };
 
@@ -38,10 +39,11 @@ static struct slice truth_or_null(int8_t is)
     return is < 0 ? SLICE_NULL : slice_str(is ? "true" : "false");
 }
 
-static struct slice start_or_null(const struct alter_link_request *q, struct arena *mem)
+static struct slice start_or_null(const struct alter_link_request *q, int64_t now_ms,
+                                  struct arena *mem)
 {
     return !q->has_start                 ? SLICE_NULL
-           : q->start == KLINK_START_END ? SLICE_LIT("end")
+           : q->start == KLINK_START_END ? slice_str(arena_fmt(mem, "end %lld", (long long)now_ms))
            : q->start < 0                ? SLICE_LIT("")
                                          : number_or_null(q->start, mem);
 }
@@ -65,7 +67,7 @@ static void store(struct ktask *t)
     add_key(&keys, v, KLINK_SOURCE_PREFIX, d->source_prefix);
     add_key(&keys, v, KLINK_ACLS, truth_or_null(q->copies_acls));
     add_key(&keys, v, KLINK_ARCHIVE, truth_or_null(q->is_archive));
-    add_key(&keys, v, KLINK_START, start_or_null(q, &t->mem));
+    add_key(&keys, v, KLINK_START, start_or_null(q, x->job.keeper->meta->env->wall.ms, &t->mem));
     add_key(&keys, v, KLINK_RATE, number_or_null(q->rate, &t->mem));
     add_key(&keys, v, KLINK_REPLICAS, number_or_null(q->replicas, &t->mem));
     add_key(&keys, v, KLINK_PAUSED, x->action == KLINK_REVERSE ? SLICE_LIT("false") : SLICE_NULL);
@@ -93,6 +95,7 @@ static struct klink_conf planned_conf(const struct kalteration *x)
     conf.groups = first_of(d->q.groups, conf.groups);
     conf.excluded_topics = first_of(d->q.excluded_topics, conf.excluded_topics);
     conf.excluded_groups = first_of(d->q.excluded_groups, conf.excluded_groups);
+    conf.replicas = d->q.replicas < 0 ? conf.replicas : d->q.replicas;
     conf.prefix = first_of(d->q.prefix, first_of(conf.prefix, SLICE_LIT("")));
     conf.source_prefix = first_of(d->source_prefix, first_of(conf.source_prefix, SLICE_LIT("")));
     return conf;
@@ -169,6 +172,21 @@ static void store_reversal(struct ktask *t)
 
 // ---- checks
 
+// A narrower pattern ends no protection.
+static void check_unwanted(struct kalteration *x, const struct klink_selection *selection,
+                           struct slice at_source)
+{
+    struct slice name = klink_own_name(&selection->names, at_source, &x->job.task.mem);
+    if (name.p && klink_mirror(&x->job, name).state == KMIRROR_COPYING &&
+        !klink_excludes_mirror(selection, name)) {
+        x->topics[x->topics_n++] = name;
+        klink_trouble(&x->job,
+                      "the pattern does not match %.*s, but its mirror goes on; --exclude-topics "
+                      "stops it",
+                      SLICE_ARG(name));
+    }
+}
+
 static void check_topics(struct kalteration *x, const struct klink_conf *conf)
 {
     struct ktask *t = &x->job.task;
@@ -180,6 +198,9 @@ static void check_topics(struct kalteration *x, const struct klink_conf *conf)
     for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
         int32_t lacks = y->topic_authorized_operations < 0 ? 0 : ~y->topic_authorized_operations;
         struct slice name = klink_wanted_topic(&selection, y, &t->mem);
+        if (!name.p && lists) {
+            check_unwanted(x, &selection, y->name);
+        }
         if (!name.p) {
             continue;
         }
@@ -194,6 +215,7 @@ static void check_topics(struct kalteration *x, const struct klink_conf *conf)
                           SLICE_ARG(name));
         } else if (lists) {
             x->topics[x->topics_n++] = name;
+            klink_check_replicas(&x->job, conf, name, y);
         }
     }
     if (lists && !x->topics_n && !x->job.troubles_n) {

@@ -196,6 +196,14 @@ struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
     return send_change(j, change);
 }
 
+void klink_put_tombstones(struct klink_job *j, struct slice topic, const struct kmirror *m)
+{
+    struct kcluster_change *change =
+        kchange_message(j->keeper->admin, KCLUSTER_CONFIGURE_ENTITY, topic);
+    kmirror_put_tombstones(change, topic, m);
+    send_change(j, change)->is_needed = false;
+}
+
 bool klink_acknowledge(struct klink_job *j, struct slice topic)
 {
     const struct kmetadata *meta = j->keeper->meta;

@@ -81,6 +81,7 @@ bool klink_concerns(const struct klink_job *j, struct slice mirror); // see `onl
 
 struct klink_write *klink_put_mirror(struct klink_job *j, struct slice topic,
                                      const struct kmirror *m);
+void klink_put_tombstones(struct klink_job *j, struct slice topic, const struct kmirror *m);
 // Returns false if the mirror has skipped no offsets since the last time.
 bool klink_acknowledge(struct klink_job *j, struct slice topic);
 // Removes a mirror unless its topic is stored, which this broker may not have seen yet.
@@ -106,9 +107,13 @@ struct klink_turns {
     uint32_t round;
     struct slice troubled[KLINK_TROUBLES_MAX]; // copies of the names of topics
     int32_t troubled_n;
+    int64_t given_ms;    // see klink_end_given_ms()
+    struct slice *early; // sorted: the topics that start at the end
+    size_t early_n;
+    struct arena mem; // of those
 };
 
-void klink_forget_troubled(struct klink_turns *turns);
+void klink_turns_fini(struct klink_turns *turns);
 struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_turns *turns);
 // Notes as losses the topics that `conf` asks for, and that have no mirror.
 struct klink_job *klink_find_unmirrored(struct klink_job *parent,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "base/mem.h"
 #include "broker/metadata/rules.h"
-#include "broker/replication/link/job.h"
+#include "broker/replication/link/upkeep.h"
 
 enum { SETTLE_MS = 100 };
 
@@ -23,7 +23,7 @@ struct kkept {
     LIST_ENTRY(kkept) link;
     struct slice name, client; // copies
     struct kforeign *foreign;  // or NULL
-    struct routine copying, settling;
+    struct routine copying, settling, upkeep;
     struct klink_following following;
     struct klink_turns turns;
     struct klink_losses losses, known; // of the round that runs, and of the last complete one
@@ -96,6 +96,14 @@ static void settle(void *routine)
     if (begin(r, SETTLE_MS)) {
         bool has_goals = klink_pursue(r->job);
         r->pause_ms = klink_settle(r->job) || has_goals ? r->pause_ms : -1;
+    }
+}
+
+static void keep_up(void *routine)
+{
+    struct routine *r = routine;
+    if (begin(r, r->of->keeper->meta->set->link_sync_ms)) {
+        klink_keep_up(r->job);
     }
 }
 
@@ -214,8 +222,9 @@ static void free_kept(struct kkept *x)
 {
     stop_copying(x);
     end(&x->settling);
+    end(&x->upkeep);
     ktext_drop(&x->name);
-    klink_forget_troubled(&x->turns);
+    klink_turns_fini(&x->turns);
     arena_fini(&x->losses_mem);
     arena_fini(&x->known_mem);
     LIST_REMOVE(x, link);
@@ -227,10 +236,15 @@ static void keep(struct kkeeper *k, const struct klink_conf *conf)
     struct kkept *x = find(k, conf->name);
     if (!x) {
         x = mem_alloc(sizeof(*x));
-        *x = (struct kkept){
-            .keeper = k, .name = ktext_keep(conf->name), .copying.of = x, .settling.of = x};
+        *x = (struct kkept){.keeper = k,
+                            .name = ktext_keep(conf->name),
+                            .copying.of = x,
+                            .settling.of = x,
+                            .upkeep.of = x};
         ktimer_init(&x->copying.timer, copy, &x->copying);
         ktimer_init(&x->settling.timer, settle, &x->settling);
+        ktimer_init(&x->upkeep.timer, keep_up, &x->upkeep);
+        hasten(&x->upkeep);
         LIST_INSERT_HEAD(&k->links, x, link);
     }
     if (conf->is_paused || !slice_eq(x->client, conf->client)) {
@@ -288,9 +302,9 @@ struct describe_links_response *kkeeper_describe_links(const struct kkeeper *k, 
         if (x && x->following.is_known) {
             to->offsets_lag_ms = mono_diff_ms(k->meta->env->now, x->following.as_of);
         }
-        to->troubles = arena_alloc(mem, 2 * sizeof(x->copying.troubles));
-        for (int i = 0; x && i < 2; i++) {
-            const struct routine *from = i ? &x->settling : &x->copying;
+        to->troubles = arena_alloc(mem, 3 * sizeof(x->copying.troubles));
+        for (int i = 0; x && i < 3; i++) {
+            const struct routine *from = !i ? &x->copying : i == 1 ? &x->settling : &x->upkeep;
             for (int32_t n = 0; n < from->troubles_n; n++) {
                 to->troubles[to->troubles_n++] = arena_copy(mem, from->troubles[n]);
             }

@@ -132,6 +132,12 @@ struct slice klink_wanted_topic(const struct klink_selection *s,
     return is_wanted && !is_reserved ? own : SLICE_NULL;
 }
 
+bool klink_excludes_mirror(const struct klink_selection *s, struct slice own)
+{
+    return slice_has_prefix(own, s->names.prefix) &&
+           matches(&s->excluded_topics, slice_skip(own, s->names.prefix.n));
+}
+
 bool klink_wants_group(const struct klink_selection *s, struct slice group)
 {
     return matches(&s->groups, group) && !matches(&s->excluded_groups, group);

@@ -24,4 +24,5 @@ void klink_select(const struct klink_conf *conf, struct arena *mem, struct klink
 // may be in the arena, or null if the topic is not wanted.
 struct slice klink_wanted_topic(const struct klink_selection *s,
                                 const struct metadata_response_topic *at_source, struct arena *mem);
+bool klink_excludes_mirror(const struct klink_selection *s, struct slice own);
 bool klink_wants_group(const struct klink_selection *s, struct slice group);

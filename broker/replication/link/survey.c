@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "broker/replication/link/creation.h"
+
 // ---- partitions
 
 void klink_partitions_init(struct klink_partitions *p, struct ktask *t, int32_t topics_max)
@@ -250,7 +252,10 @@ static void add_mirror(struct klink_survey *x, struct slice name,
                                 SLICE_ARG(name));
         klink_loss(&x->job, klink_loss_of(KLINK_LOSS_TOPIC, name), "%s", x->obstacle);
     }
-    if (is_same) { // an earlier release has let users add partitions to a mirror
+    if (is_same) {
+        struct klink_conf conf = klink_conf_of(&x->job);
+        klink_check_replicas(&x->job, &conf, name, theirs);
+        // An earlier release has let users add partitions to a mirror.
         klink_partitions_add(&x->partitions, t, name, theirs->name,
                              n < theirs->partitions_n ? n : theirs->partitions_n);
     }

@@ -1,57 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Makes the mirrors like the source's topics: creates new ones, adds partitions, copies settings,
-// and stops those whose topic has gone.
-//
-// A name is reserved before its topic is created, so no producer ever writes to a mirror.
+// One round that makes the mirrors like the source's topics: it stops those whose topic has gone,
+// adds partitions, copies settings, and creates new ones.
 #include <stdlib.h>
 
-#include "base/log_rate.h"
-#include "broker/config/roles.h"
-#include "broker/replication/link/job.h"
-
-#define DELETED \
-    "the source has deleted the topic, or no longer allows the link's user to Describe it"
+#include "broker/replication/link/creation.h"
+#include "broker/replication/link/upkeep.h"
 
 enum {
-    NEW_TOPICS_MAX = 200, // in one round
-    COMPARED_MAX = 1000,  // mirrors whose settings are read in one round
-    VERSION_IDS = 7,      // of CreateTopics
-    LEFTOVER_MS = 5000    // for the creation of a topic whose name is reserved
+    NEW_TOPICS_MAX = 200,        // in one round
+    COMPARED_MAX = 1000,         // mirrors whose settings are read in one round
+    VERSION_WITHOUT_CREATION = 4 // of Metadata
 };
 
-// These say what the records mean and how long they are kept. The others belong to the cluster.
-static const char *const copied[] = {"cleanup.policy",
-                                     "compression.type",
-                                     "delete.retention.ms",
-                                     "max.compaction.lag.ms",
-                                     "max.message.bytes",
-                                     "message.timestamp.after.max.ms",
-                                     "message.timestamp.before.max.ms",
-                                     "message.timestamp.type",
-                                     "min.cleanable.dirty.ratio",
-                                     "min.compaction.lag.ms",
-                                     "retention.bytes",
-                                     "retention.ms",
-                                     "segment.bytes",
-                                     "segment.ms"};
-enum { COPIED = sizeof(copied) / sizeof(*copied) };
-
+// An open mirror, or a topic that has to become one.
 struct topic {
-    struct slice name; // first
+    struct slice name; // first; in this cluster
     const struct metadata_response_topic *theirs;
-    enum kmirror_state state;        // of its mirror when the round began
-    struct kconfig settings;         // that have to be set
-    bool is_new;                     // and nothing has refused it so far
-    bool has_turn, is_troubled;      // in this round
-    struct klink_write *reservation; // or NULL
+    struct kconfig shown; // the source's settings
+    bool is_new;
+    bool has_turn, is_shown, is_troubled; // in this round
 };
 
 struct topics {
     struct klink_job job; // first
-    struct kcall *listing, *configs, *creation, *growth, *changes;
+    struct kcall *listing, *unlisted, *configs, *growth, *changes;
+    struct klink_selection selection;
     struct topic *v; // sorted by name
     int32_t n;
+    struct klink_newcomer *newcomers;
+    int32_t newcomers_n;
     uint32_t round;
     struct klink_turns *turns;
 };
@@ -72,121 +50,97 @@ static void note_troubled(struct topics *x, struct slice name)
     }
 }
 
-void klink_forget_troubled(struct klink_turns *turns)
+static void forget_troubled(struct klink_turns *turns)
 {
     while (turns->troubled_n) {
         ktext_drop(&turns->troubled[--turns->troubled_n]);
     }
 }
 
-static void refused(struct topics *x, const char *what, struct slice topic, int16_t error,
-                    struct slice text)
+void klink_turns_fini(struct klink_turns *turns)
 {
-    if (error) {
-        note_troubled(x, topic);
-        klink_trouble(&x->job, "this cluster does not %s %.*s: %.*s", what, SLICE_ARG(topic),
-                      SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
-    }
+    forget_troubled(turns);
+    arena_fini(&turns->mem);
 }
 
-// ---- new mirrors
+// ---- the start at the end
 
-static void bind_id(struct topics *x, struct slice name, const uint8_t id[16])
+static bool is_early(const struct klink_turns *turns, struct slice name)
 {
-    struct kmirror m = kmirror_stored(x->job.keeper->meta, name);
-    if (m.state == KMIRROR_CREATING && slice_eq(m.link, x->job.name)) {
-        m.state = KMIRROR_COPYING;
-        memcpy(m.id.bytes, id, sizeof(m.id.bytes));
-        klink_put_mirror(&x->job, name, &m)->is_needed = false;
-    }
+    return turns->early_n &&
+           bsearch(&name, turns->early, turns->early_n, sizeof(name), klinks_compare);
 }
 
-static void ask_to_create(struct topics *x, bool only_validates, void (*next)(struct ktask *t))
+// It is for the topics that the first round finds, because a later topic must lose nothing. When
+// those have their mirrors, the link forgets the start.
+static void track_early_topics(struct topics *x, const struct klink_conf *conf)
 {
-    struct ktask *t = &x->job.task;
-    int64_t replicas = klink_conf_of(&x->job).replicas;
-    struct create_topics_request *q = KTASK_NEW(t, create_topics_request);
-    int32_t most = NEW_TOPICS_MAX + KLINK_TROUBLES_MAX;
-    q->topics = KTASK_ARRAY(t, create_topics_request_topic, most);
-    q->timeout_ms = t->timeout_ms / 2;
-    q->validate_only = only_validates;
-    for (struct topic *p = x->v; p < x->v + x->n; p++) {
-        p->is_new &= q->topics_n < most;
-        if (!p->is_new) {
-            continue;
-        }
-        struct create_topics_request_topic *to = &q->topics[q->topics_n++];
-        to->name = p->name;
-        to->num_partitions = p->theirs->partitions_n;
-        to->replication_factor = (int16_t)(replicas ? replicas : -1);
-        to->configs = KTASK_ARRAY(t, create_topics_request_config, p->settings.own_n);
-        for (; to->configs_n < p->settings.own_n; to->configs_n++) {
-            struct kcluster_setting s = p->settings.own[to->configs_n];
-            to->configs[to->configs_n] = (struct create_topics_request_config){s.key, s.value};
+    struct klink_turns *turns = x->turns;
+    int64_t given_ms = klink_end_given_ms(conf);
+    if (turns->given_ms != given_ms) {
+        arena_fini(&turns->mem);
+        turns->given_ms = given_ms;
+        turns->early = arena_alloc(&turns->mem, (size_t)x->n * sizeof(*turns->early));
+        turns->early_n = 0;
+        for (const struct topic *p = x->v; given_ms && p < x->v + x->n; p++) {
+            if (p->is_new) {
+                turns->early[turns->early_n++] = arena_copy(&turns->mem, p->name);
+            }
         }
     }
-    if (q->topics_n) {
-        x->creation = ktask_send(t, kto_controller(), KAPI_create_topics, q);
-        x->creation->version_min = VERSION_IDS;
-        ktask_then(t, next);
+    bool is_done = conf->start == KLINK_START_END;
+    for (const struct topic *p = x->v; is_done && p < x->v + x->n; p++) {
+        is_done = !p->is_new || !is_early(turns, p->name);
     }
-}
-
-// After a timeout the topic may exist, and then the next round binds it.
-static void on_created(struct ktask *t)
-{
-    struct topics *x = (struct topics *)t;
-    const struct create_topics_response *r = ktask_response(t, x->creation);
-    for (int32_t i = 0; r && i < r->topics_n; i++) {
-        const struct create_topics_response_topic *y = &r->topics[i];
-        refused(x, "create", y->name, y->error_code, y->error_message);
-        if (!y->error_code) {
-            bind_id(x, y->name, y->topic_id.bytes);
-        }
+    if (is_done) {
+        struct kcluster_setting none = {.key = SLICE_LIT(KLINK_START)};
+        struct kcluster_setting was = {none.key, kentity_value(conf->entity, KLINK_START)};
+        klink_put_keys_if(&x->job, was, (struct kconfig){&none, 1})->is_needed = false;
     }
-}
-
-// A topic that is there before the reservation is complete may have a producer's records.
-static void on_reserved(struct ktask *t)
-{
-    struct topics *x = (struct topics *)t;
-    const struct kmetadata *meta = x->job.keeper->meta;
-    for (struct topic *p = x->v; p < x->v + x->n; p++) {
-        struct kmirror m = kmirror_stored(meta, p->name);
-        bool is_reserved = m.state == KMIRROR_CREATING && slice_eq(m.link, x->job.name);
-        bool exists = ktopics_get(&meta->topics, p->name);
-        if (is_reserved && exists && p->reservation && !p->reservation->error) {
-            m.state = KMIRROR_NONE;
-            klink_put_mirror(&x->job, p->name, &m);
-        }
-        p->is_new &= is_reserved && !exists;
-    }
-    ask_to_create(x, false, on_created);
-}
-
-static void on_validated(struct ktask *t)
-{
-    struct topics *x = (struct topics *)t;
-    const struct kmetadata *meta = x->job.keeper->meta;
-    const struct create_topics_response *r = ktask_response(t, x->creation);
-    for (int32_t i = 0; r && i < r->topics_n; i++) {
-        const struct create_topics_response_topic *y = &r->topics[i];
-        struct topic *p = find(x, y->name);
-        struct kmirror m = kmirror_stored(meta, y->name);
-        refused(x, "create", y->name, y->error_code, y->error_message);
-        if (p && !y->error_code && !m.state) {
-            m = (struct kmirror){
-                .state = KMIRROR_CREATING, .link = x->job.name, .source_id = p->theirs->topic_id};
-            p->reservation = klink_put_mirror(&x->job, y->name, &m);
-            p->reservation->is_needed = false;
-        } else if (p && y->error_code) {
-            p->is_new = false;
-        }
-    }
-    ktask_then(t, on_reserved);
 }
 
 // ---- partitions and settings
+
+static void on_created(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    for (int32_t i = 0; i < x->newcomers_n; i++) {
+        if (x->newcomers[i].is_refused) {
+            note_troubled(x, x->newcomers[i].name);
+        }
+    }
+}
+
+static void create_mirrors(struct topics *x)
+{
+    struct ktask *t = &x->job.task;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_rules rules = klink_rules_of(&conf, &t->mem);
+    int32_t most = NEW_TOPICS_MAX + KLINK_TROUBLES_MAX;
+    // The start may have been given during this round.
+    if (!conf.entity || klink_end_given_ms(&conf) != x->turns->given_ms) {
+        return;
+    }
+    x->newcomers = arena_alloc(&t->mem, (size_t)most * sizeof(*x->newcomers));
+    for (const struct topic *p = x->v; p < x->v + x->n && x->newcomers_n < most; p++) {
+        bool is_troubled = false;
+        if (p->is_new && p->is_shown && !ktopics_get(&x->job.keeper->meta->topics, p->name)) {
+            x->newcomers[x->newcomers_n++] = (struct klink_newcomer){
+                .name = p->name,
+                .theirs = p->theirs,
+                .settings =
+                    klink_lacking_settings(&x->job, rules, p->name, &p->shown, &is_troubled),
+                .min_in_sync = kconfig_own(p->shown, SLICE_LIT(KLINK_MIN_IN_SYNC)),
+                .tombstones_ms = klink_choose_tombstones_ms(&rules, &p->shown, &t->mem),
+                .has_start = conf.start >= 0 || is_early(x->turns, p->name)};
+        }
+        if (is_troubled) {
+            note_troubled(x, p->name);
+        }
+    }
+    klink_create_mirrors(&x->job, x->newcomers, x->newcomers_n);
+    ktask_then(t, on_created);
+}
 
 static void on_changed(struct ktask *t)
 {
@@ -197,31 +151,47 @@ static void on_changed(struct ktask *t)
         x->changes ? ktask_response(t, x->changes) : NULL;
     for (int32_t i = 0; grown && i < grown->results_n; i++) {
         const struct create_partitions_response_result *y = &grown->results[i];
-        refused(x, "add partitions to", y->name, y->error_code, y->error_message);
+        if (klink_is_refused(&x->job, "add partitions to", y->name, y->error_code,
+                             y->error_message)) {
+            note_troubled(x, y->name);
+        }
     }
     for (int32_t i = 0; set && i < set->responses_n; i++) {
         const struct incremental_alter_configs_response_result *y = &set->responses[i];
-        refused(x, "take the settings of", y->resource_name, y->error_code, y->error_message);
+        if (klink_is_refused(&x->job, "take the settings of", y->resource_name, y->error_code,
+                             y->error_message)) {
+            note_troubled(x, y->resource_name);
+        }
     }
-    ask_to_create(x, true, on_validated);
+    if (!t->failure.code) {
+        create_mirrors(x);
+    }
 }
 
-static void put_settings(struct ktask *t, const struct topic *p,
-                         struct incremental_alter_configs_request_resource *to)
+static void compare_settings(struct topics *x, const struct topic *p, struct klink_rules rules,
+                             struct incremental_alter_configs_request *q)
 {
-    to->resource_type = KCONFIG_OF_TOPIC;
-    to->resource_name = p->name;
-    to->configs = KTASK_ARRAY(t, incremental_alter_configs_request_config, p->settings.own_n);
-    for (; to->configs_n < p->settings.own_n; to->configs_n++) {
-        struct kcluster_setting s = p->settings.own[to->configs_n];
-        to->configs[to->configs_n] =
-            (struct incremental_alter_configs_request_config){s.key, KCONFIG_SET, s.value};
+    struct ktask *t = &x->job.task;
+    struct kmirror m = klink_mirror(&x->job, p->name);
+    bool is_troubled = false;
+    rules.is_own = m.is_own;
+    klink_put_settings(t, p->name,
+                       klink_lacking_settings(&x->job, rules, p->name, &p->shown, &is_troubled), q);
+    if (is_troubled) {
+        note_troubled(x, p->name);
+    }
+    int64_t ms = klink_choose_tombstones_ms(&rules, &p->shown, &t->mem);
+    if (ms != m.tombstones_ms) {
+        m.tombstones_ms = ms;
+        klink_put_tombstones(&x->job, p->name, &m);
     }
 }
 
 static void change_mirrors(struct topics *x)
 {
     struct ktask *t = &x->job.task;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_rules rules = klink_rules_of(&conf, &t->mem);
     struct create_partitions_request *grow = KTASK_NEW(t, create_partitions_request);
     struct incremental_alter_configs_request *set = KTASK_NEW(t, incremental_alter_configs_request);
     grow->topics = KTASK_ARRAY(t, create_partitions_request_topic, x->n);
@@ -230,16 +200,15 @@ static void change_mirrors(struct topics *x)
     for (const struct topic *p = x->v; p < x->v + x->n; p++) {
         const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
         bool grows = own && own->image->partitions_n < p->theirs->partitions_n;
-        if ((!grows && !p->settings.own_n) ||
-            klink_mirror(&x->job, p->name).state != KMIRROR_COPYING) {
+        if ((!grows && !p->is_shown) || klink_mirror(&x->job, p->name).state != KMIRROR_COPYING) {
             continue;
         }
         if (grows) {
             grow->topics[grow->topics_n++] = (struct create_partitions_request_topic){
                 .name = p->name, .count = p->theirs->partitions_n};
         }
-        if (p->settings.own_n) {
-            put_settings(t, p, &set->resources[set->resources_n++]);
+        if (p->is_shown) {
+            compare_settings(x, p, rules, set);
         }
     }
     x->growth =
@@ -250,117 +219,58 @@ static void change_mirrors(struct topics *x)
     ktask_then(t, on_changed);
 }
 
-static bool is_copied(struct slice key)
+static void take_configs(struct topics *x, const struct describe_configs_response_result *y)
 {
-    for (size_t i = 0; i < COPIED; i++) {
-        if (slice_eq_str(key, copied[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-// Kafka 3 allows smaller segments, and their size is not worth a trouble.
-static bool is_allowed(struct topics *x, struct slice topic, struct kcluster_setting s)
-{
-    const struct kmetadata *meta = x->job.keeper->meta;
-    struct buf why = {0};
-    int64_t bytes;
-    bool is = kconfig_check(meta, s.key, s.value, &why);
-    buf_fini(&why);
-    if (!is) {
-        note_troubled(x, topic);
-        klink_trouble(&x->job,
-                      "this cluster does not take %.*s=%.*s of %.*s; choose a value with `reeve "
-                      "kafka link alter --set`",
-                      SLICE_ARG(s.key), SLICE_ARG(s.value), SLICE_ARG(topic));
-    }
-    return is && !(slice_eq_str(s.key, "segment.bytes") && ksetting_read_rate(s.value, &bytes) &&
-                   !kroles_allow_segment_bytes(meta->set, bytes));
-}
-
-// Only the policy is evaluated, because remote.storage.enable would turn compaction off.
-static bool is_compacted(const struct kmetadata *meta, struct kconfig settings)
-{
-    struct kcluster_setting policy = {.key = SLICE_LIT("cleanup.policy")};
-    policy.value = kconfig_own(settings, policy.key);
-    struct kcluster_topic t = {.settings = &policy, .settings_n = policy.value.p != NULL};
-    return ktopic_conf_of(meta, &t).cleanup & KCLEANUP_COMPACT;
-}
-
-// Compares the values in force, because the defaults of the clusters may differ.
-static struct kconfig choose_settings(struct topics *x,
-                                      const struct describe_configs_response_result *theirs,
-                                      struct kconfig fixed)
-{
-    const struct kmetadata *meta = x->job.keeper->meta;
-    const struct ktopic *own = ktopics_get(&meta->topics, theirs->resource_name);
-    struct kconfig ours = {own ? own->image->settings : NULL, own ? own->image->settings_n : 0};
     struct arena *mem = &x->job.task.mem;
-    struct kcluster_setting *v = arena_alloc(mem, (size_t)(COPIED + fixed.own_n) * sizeof(*v));
-    struct kconfig wanted = {v, 0};
-    for (int32_t i = 0; i < fixed.own_n + theirs->configs_n; i++) {
-        const struct describe_configs_response_config *c =
-            i < fixed.own_n ? NULL : &theirs->configs[i - fixed.own_n];
-        struct kcluster_setting s = c ? (struct kcluster_setting){c->name, c->value} : fixed.own[i];
-        if ((!c || is_copied(s.key)) && s.value.p && !kconfig_own(wanted, s.key).p &&
-            is_allowed(x, theirs->resource_name, s)) {
-            v[wanted.own_n++] = s;
-        }
+    struct topic *p = find(x, klink_own_name(&x->selection.names, y->resource_name, mem));
+    if (!p || !p->has_turn) {
+        return;
     }
-    bool compacts = is_compacted(meta, wanted);
-    int32_t n = 0;
-    for (int32_t i = 0; i < wanted.own_n; i++) {
-        const struct ksetting *k = ktopic_setting_find(v[i].key);
-        int8_t source;
-        bool applies = !compacts || !slice_eq_str(v[i].key, "remote.storage.enable");
-        if (applies && !slice_eq(ksetting_spell(k, v[i].value, mem),
-                                 kconfig_value(meta, ours, k, mem, &source))) {
-            v[n++] = v[i];
-        }
+    p->is_shown = !y->error_code || y->error_code == KERR_UNSUPPORTED_VERSION;
+    if (y->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
+        klink_trouble(
+            &x->job,
+            "no ACL at the source allows the link's user to DescribeConfigs of the topic %.*s",
+            SLICE_ARG(y->resource_name));
+    } else if (!p->is_shown) {
+        klink_trouble(&x->job, "the source does not show the settings of %.*s: %s",
+                      SLICE_ARG(y->resource_name), kerr_name(y->error_code));
     }
-    return (struct kconfig){v, n};
+    if (!p->is_shown) {
+        note_troubled(x, p->name);
+    }
+    struct kcluster_setting *v = arena_alloc(mem, (size_t)y->configs_n * sizeof(*v));
+    for (int32_t i = 0; i < y->configs_n; i++) {
+        v[i] = (struct kcluster_setting){y->configs[i].name, y->configs[i].value};
+    }
+    p->shown = (struct kconfig){v, y->configs_n};
 }
 
+// A source without DescribeConfigs counts as one that shows no setting.
 static void on_configs(struct ktask *t)
 {
     struct topics *x = (struct topics *)t;
-    const struct kmetadata *meta = x->job.keeper->meta;
     const struct describe_configs_response *r = x->configs->response;
-    struct klink_conf conf = klink_conf_of(&x->job);
-    struct kconfig fixed = klink_conf_below(&conf, KLINK_SETTING, &t->mem);
-    if (r) {
-        klink_forget_troubled(x->turns);
+    bool has_none = x->configs->failure.code == KERR_UNSUPPORTED_VERSION;
+    if (r || has_none) {
+        forget_troubled(x->turns);
     } else { // partitions and groups can follow all the same
         klink_trouble(&x->job, "%s", x->configs->failure.text);
     }
     for (int32_t i = 0; r && i < r->results_n; i++) {
-        const struct describe_configs_response_result *y = &r->results[i];
-        struct topic *p = find(x, y->resource_name);
-        if (y->error_code) {
-            note_troubled(x, y->resource_name);
-        }
-        if (p && y->error_code == KERR_TOPIC_AUTHORIZATION_FAILED) {
-            klink_trouble(
-                &x->job,
-                "no ACL at the source allows the link's user to DescribeConfigs of the topic %.*s",
-                SLICE_ARG(p->name));
-        } else if (p && y->error_code) {
-            klink_trouble(&x->job, "the source does not show the settings of %.*s: %s",
-                          SLICE_ARG(p->name), kerr_name(y->error_code));
-        } else if (p) {
-            p->settings = choose_settings(x, y, fixed);
-            p->is_new = !ktopics_get(&meta->topics, p->name);
-        }
+        take_configs(x, &r->results[i]);
+    }
+    for (struct topic *p = x->v; has_none && p < x->v + x->n; p++) {
+        p->is_shown = p->has_turn;
     }
     change_mirrors(x);
 }
 
 static void add_turn(struct topic *p, struct describe_configs_request *q)
 {
-    if (p && !p->has_turn && (!p->state || p->state == KMIRROR_COPYING)) {
+    if (p && !p->has_turn) {
         p->has_turn = true;
-        q->resources[q->resources_n++].resource_name = p->name;
+        q->resources[q->resources_n++].resource_name = p->theirs->name;
     }
 }
 
@@ -368,26 +278,24 @@ static void add_turn(struct topic *p, struct describe_configs_request *q)
 static void add_turns(struct topics *x, bool of_new, size_t most,
                       struct describe_configs_request *q)
 {
-    struct slice *names = arena_alloc(&x->job.task.mem, (size_t)x->n * sizeof(*names));
+    int32_t *places = arena_alloc(&x->job.task.mem, (size_t)x->n * sizeof(*places));
     size_t n = 0;
-    for (const struct topic *p = x->v; p < x->v + x->n; p++) {
-        if (of_new ? !p->state : p->state == KMIRROR_COPYING) {
-            names[n++] = p->name;
+    for (int32_t i = 0; i < x->n; i++) {
+        if (x->v[i].is_new == of_new) {
+            places[n++] = i;
         }
     }
     for (size_t i = 0; i < most && i < n; i++) {
-        add_turn(find(x, names[(x->round * most + i) % n]), q);
+        add_turn(&x->v[places[(x->round * most + i) % n]], q);
     }
 }
 
 static void ask_for_configs(struct topics *x)
 {
     struct ktask *t = &x->job.task;
-    struct slice *keys = arena_alloc(&t->mem, COPIED * sizeof(*keys));
     struct describe_configs_request *q = KTASK_NEW(t, describe_configs_request);
-    for (size_t i = 0; i < COPIED; i++) {
-        keys[i] = slice_str(copied[i]);
-    }
+    int32_t keys_n;
+    struct slice *keys = klink_source_keys(&t->mem, &keys_n);
     q->resources = KTASK_ARRAY(t, describe_configs_request_resource,
                                KLINK_TROUBLES_MAX + NEW_TOPICS_MAX + COMPARED_MAX);
     for (int32_t i = 0; i < x->turns->troubled_n; i++) {
@@ -398,7 +306,7 @@ static void ask_for_configs(struct topics *x)
     for (int32_t i = 0; i < q->resources_n; i++) {
         q->resources[i].resource_type = KCONFIG_OF_TOPIC;
         q->resources[i].configuration_keys = keys;
-        q->resources[i].configuration_keys_n = COPIED;
+        q->resources[i].configuration_keys_n = keys_n;
     }
     if (q->resources_n) {
         x->configs = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_configs, q);
@@ -408,96 +316,111 @@ static void ask_for_configs(struct topics *x)
 
 // ---- which topics
 
-static void set_state(struct topics *x, struct slice name, struct kmirror m,
-                      enum kmirror_state state, const char *why)
-{
-    if (why) {
-        log_some(&x->job.keeper->meta->env->log, LOG_ERROR, LOG_MANY, 0,
-                 "the mirror %.*s stops, and keeps its records; %s", SLICE_ARG(name), why);
-    }
-    m.state = state;
-    m.why = slice_str(why);
-    klink_put_mirror(&x->job, name, &m)->is_needed = false;
-}
-
-// A broker of the source that has just started may list too few topics. So a mirror goes on if its
-// topic returns with the same id.
-static void review(struct topics *x, struct slice name)
+static void add_topic(struct topics *x, const struct metadata_response_topic *theirs)
 {
     const struct kmetadata *meta = x->job.keeper->meta;
-    const struct ktopic *own = ktopics_get(&meta->topics, name);
-    struct topic *p = find(x, name);
-    struct kmirror m = kmirror_stored(meta, name);
-    if (!slice_eq(m.link, x->job.name)) {
+    struct slice name = klink_own_name(&x->selection.names, theirs->name, &x->job.task.mem);
+    if (!name.p) {
         return;
     }
-    bool applies = own && kmirror_applies(&m, own->image);
-    if (p && applies && !own->image->deleting) {
-        p->state = m.state;
+    const struct ktopic *own = ktopics_get(&meta->topics, name);
+    enum kmirror_state state = klink_mirror(&x->job, name).state;
+    if (state == KMIRROR_COPYING) {
+        x->v[x->n++] = (struct topic){.name = name, .theirs = theirs};
     }
-    bool has_ids =
-        p && !ktopic_id_is_null(&m.source_id) && !ktopic_id_is_null(&p->theirs->topic_id);
-    bool is_same = has_ids && memcmp(&m.source_id, &p->theirs->topic_id, sizeof(m.source_id)) == 0;
-    bool was_missing = m.state == KMIRROR_STOPPED && slice_eq_str(m.why, DELETED);
-    if (!applies) {
-        if (llabs(meta->env->wall.ms - m.since_ms) >= LEFTOVER_MS) {
-            klink_remove_leftover(&x->job, name, m);
-        }
-    } else if (m.state == KMIRROR_CREATING) {
-        bind_id(x, name, own->image->id);
-    } else if (m.state == KMIRROR_COPYING && !p) {
-        set_state(x, name, m, KMIRROR_STOPPED, DELETED);
-    } else if ((m.state == KMIRROR_COPYING || was_missing) && has_ids && !is_same) {
-        set_state(x, name, m, KMIRROR_STOPPED,
-                  "the source has deleted the topic, and has made another one of this name");
-    } else if (was_missing && is_same) {
-        set_state(x, name, m, KMIRROR_COPYING, NULL);
+    if (state || !klink_wanted_topic(&x->selection, theirs, &x->job.task.mem).p) {
+        return;
+    }
+    struct kmirror m = kmirror_stored(meta, name);
+    if (m.state == KMIRROR_ENDED && slice_eq(m.link, x->job.name)) {
+        return;
+    }
+    if (!own) {
+        x->v[x->n++] = (struct topic){.name = name, .theirs = theirs, .is_new = true};
+    } else if (!own->image->deleting) {
+        klink_trouble(&x->job,
+                      "%.*s is not mirrored, because this cluster has a topic of that name",
+                      SLICE_ARG(name));
     }
 }
 
-// What remains are the mirrors, and the topics that have to become ones.
-static void keep_wanted(struct topics *x, const struct klink_selection *selection)
+static void on_reviewed(struct ktask *t)
 {
-    const struct topic *end = x->v + x->n;
-    x->n = 0;
-    for (const struct topic *p = x->v; p < end; p++) {
-        if (!p->state && !klink_wanted_topic(selection, p->theirs, &x->job.task.mem).p) {
-            continue;
-        }
-        const struct ktopic *own = ktopics_get(&x->job.keeper->meta->topics, p->name);
-        if (p->state || !own) {
-            x->v[x->n++] = *p;
-        } else if (!own->image->deleting) {
-            klink_trouble(&x->job,
-                          "%.*s is not mirrored, because this cluster has a topic of that name",
-                          SLICE_ARG(p->name));
+    struct topics *x = (struct topics *)t;
+    const struct metadata_response *r = x->listing->response;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    if (!conf.entity) {
+        return;
+    }
+    klink_select(&conf, &t->mem, &x->selection);
+    x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
+    for (int32_t i = 0; i < r->topics_n; i++) {
+        add_topic(x, &r->topics[i]);
+    }
+    qsort(x->v, (size_t)x->n, sizeof(*x->v), klinks_compare);
+    track_early_topics(x, &conf);
+    ask_for_configs(x);
+}
+
+// Only a request by name tells a deleted topic from one that the link's user may not see.
+static void on_unlisted(struct ktask *t)
+{
+    struct topics *x = (struct topics *)t;
+    const struct metadata_request *q = x->unlisted->request;
+    const struct metadata_response *r = x->unlisted->response;
+    struct klink_listed named = r ? klink_sort_topics(r, &t->mem) : (struct klink_listed){0};
+    bool is_answered = r || x->unlisted->failure.code == KERR_UNSUPPORTED_VERSION;
+    for (int32_t i = 0; is_answered && i < q->topics_n; i++) {
+        const struct metadata_response_topic *y =
+            r ? klink_find_topic(named, q->topics[i].name) : NULL;
+        bool is_gone = r && (!y || y->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION);
+        if (!y || y->error_code) {
+            klink_review_mirror(
+                &x->job, &x->selection,
+                klink_own_name(&x->selection.names, q->topics[i].name, &t->mem),
+                (struct klink_sighting){.presence = is_gone ? KLINK_DELETED : KLINK_HIDDEN});
         }
     }
+    ktask_then(t, on_reviewed);
+}
+
+static void review_mirrors(struct topics *x, struct klink_listed listed)
+{
+    struct ktask *t = &x->job.task;
+    const struct kmetadata *meta = x->job.keeper->meta;
+    struct metadata_request *q = KTASK_NEW(t, metadata_request);
+    q->topics = KTASK_ARRAY(t, metadata_request_topic, (int32_t)meta->entities.links_n);
+    q->allow_auto_topic_creation = false;
+    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
+        struct slice at_source = klink_source_name(&x->selection.names, *name, &t->mem);
+        const struct metadata_response_topic *theirs = klink_find_topic(listed, at_source);
+        if (theirs) {
+            klink_review_mirror(
+                &x->job, &x->selection, *name,
+                (struct klink_sighting){.presence = KLINK_LISTED, .source_id = theirs->topic_id});
+        } else if (at_source.p && slice_eq(kmirror_stored(meta, *name).link, x->job.name) &&
+                   klink_mirror(&x->job, *name).state != KMIRROR_ENDED) {
+            q->topics[q->topics_n++].name = at_source;
+        }
+    }
+    if (q->topics_n) {
+        x->unlisted = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_metadata, q);
+        x->unlisted->version_min = VERSION_WITHOUT_CREATION;
+    }
+    ktask_then(t, q->topics_n ? on_unlisted : on_reviewed);
 }
 
 static void on_listed(struct ktask *t)
 {
     struct topics *x = (struct topics *)t;
-    const struct kmetadata *meta = x->job.keeper->meta;
     const struct metadata_response *r = klink_topics_of(&x->job, x->listing);
     struct klink_conf conf = klink_conf_of(&x->job);
-    struct klink_selection selection;
-    if (!r || !conf.entity) {
-        return;
+    if (r && !r->topics_n && (!r->brokers_n || r->controller_id < 0)) {
+        ktask_fail(t, KERR_BROKER_NOT_AVAILABLE, "the source does not know its topics yet");
+    } else if (r && conf.entity) {
+        klink_select(&conf, &t->mem, &x->selection);
+        review_mirrors(x, klink_sort_topics(r, &t->mem));
     }
-    klink_select(&conf, &t->mem, &selection);
-    x->v = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->v));
-    for (const struct metadata_response_topic *y = r->topics; y < r->topics + r->topics_n; y++) {
-        if (y->name.p) {
-            x->v[x->n++] = (struct topic){.name = y->name, .theirs = y};
-        }
-    }
-    qsort(x->v, (size_t)x->n, sizeof(*x->v), klinks_compare);
-    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &t->mem); name->p; name++) {
-        review(x, *name);
-    }
-    keep_wanted(x, &selection);
-    ask_for_configs(x);
 }
 
 struct klink_job *klink_copy_topics(struct klink_job *parent, struct klink_turns *turns)

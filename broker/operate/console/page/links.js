@@ -2,7 +2,7 @@
 //
 // The links to other clusters, and the mirrors of one.
 
-import { badge, get, heading, linkTo, notice, panel, poll, seconds, size, table, topicLink, whole } from "/console/kit.js";
+import { badge, get, heading, linkTo, notice, panel, poll, seconds, size, table, tag, timeText, topicLink, whole } from "/console/kit.js";
 import { el, label, safe, terms, update } from "/console/ui.js";
 
 const TROUBLES_SHOWN = 5;
@@ -10,6 +10,12 @@ const MOODS = { ok: "good", copying: "good", ended: "good", failing: "bad", stop
 const state = (name) => badge(MOODS[name] ?? "warn", name);
 const mirrors = (link) => link.mirrors.filter((m) => m.state !== "ended").length;
 const trouble = (m) => m.why ?? m.trouble ?? (m.unreported ? `no broker reports ${whole(m.unreported)} of its partitions` : null);
+
+const options = (link) => [
+  ["Excluded topics", link.excluded_topics], ["Excluded groups", link.excluded_groups], ["Prefix", link.prefix],
+  ["Prefix at the source", link.source_prefix], ["Archive", link.archive && "yes"],
+  ["Start", link.start === "latest" ? link.start : link.start !== "earliest" && timeText(link.start)],
+].filter(([, text]) => text).map(([name, text]) => [name, label(text, 40)]);
 
 const lagColumns = [
   { name: "Lag", by: (x) => x.lag, cell: (x) => whole(x.lag) },
@@ -24,6 +30,7 @@ export function linksView(route) {
     { name: "From", kind: "left wide", by: (l) => l.from, cell: (l) => label(l.from, 48) },
     { name: "Mirrors", kind: "wide", by: mirrors, cell: (l) => whole(mirrors(l)) },
     ...lagColumns,
+    { name: "Lag of offsets", kind: "wide", by: (l) => l.offsets_lag_ms, cell: (l) => seconds(l.offsets_lag_ms) },
   ], "Link");
   const show = ({ links }) => rows.show(links, ["This cluster mirrors no other. ", el("code", {}, "reeve kafka link create"), " begins that."]);
   return [heading(null, "Links"), poll(route, 3000, () => get(route, "links"), show, panel(null, rows.element))];
@@ -32,7 +39,7 @@ export function linksView(route) {
 export function linkView(route) {
   const name = route.parts[1], figures = el("dl", { className: "facts" }), notes = el("div", { className: "stack" });
   const rows = table(route, [
-    { name: "Topic", kind: "left", by: (m) => m.topic, cell: (m) => topicLink(m.topic) },
+    { name: "Topic", kind: "left", by: (m) => m.topic, cell: (m) => [topicLink(m.topic), m.own && m.state !== "ended" && tag("own settings")] },
     { name: "State", kind: "left", by: (m) => m.state, cell: (m) => trouble(m) ? badge("bad", m.why === null ? "failing" : m.state) : state(m.state) },
     { name: "Partitions", kind: "wide", by: (m) => m.partition_count, cell: (m) => whole(m.partition_count) },
     ...lagColumns,
@@ -45,7 +52,8 @@ export function linkView(route) {
     notes.hidden = !failing.length && !link.troubles.length;
     update(figures, terms([["State", state(link.state)], ["From", label(link.from, 40)], ["Topics", label(link.topics, 40)],
       ["Groups", link.groups ? label(link.groups, 40) : "none"], ["Lag", whole(link.lag)], ["Lag in time", seconds(link.lag_ms)],
-      ["Rate limit", link.rate === null ? "none" : `${size(link.rate)}/s`]]));
+      ["Lag of offsets", seconds(link.offsets_lag_ms)], ["Rate limit", link.rate === null ? "none" : `${size(link.rate)}/s`],
+      ...options(link)]));
     rows.show(link.mirrors, "The link has no mirror yet.");
   };
   return [heading([["links"], "Links"], label(name, 80)),

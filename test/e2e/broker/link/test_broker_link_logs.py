@@ -401,10 +401,10 @@ def test_settings_that_are_refused_at_either_side_are_named(mock, mocked, target
     hidden = Partition()
     hidden.settings_error = POLICY_VIOLATION
     mock.topics.update({f"{name}-hidden": hidden, name: Partition(settings={
-        "delete.retention.ms": "-1", "cleanup.policy": "", "retention.ms": "-1", "segment.ms": None,
-        "vendor.tier.enable": "true"})})
+        "delete.retention.ms": "off", "cleanup.policy": "", "retention.ms": "-1",
+        "segment.ms": None, "vendor.tier.enable": "true"})})
     wait_trouble(mocked, f"the settings of {name}-hidden: POLICY_VIOLATION")
-    wait_trouble(mocked, f"delete.retention.ms=-1 of {name}")
+    wait_trouble(mocked, f"delete.retention.ms=off of {name}")
     mocked.wait_state(name, COPYING)
     assert not mocked.mirror(f"{name}-hidden")
     for key, value in ("cleanup.policy", ""), ("retention.ms", "-1"):

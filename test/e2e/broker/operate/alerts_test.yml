@@ -542,6 +542,22 @@ tests:
               summary: A mirror of the link east has stopped
       - {eval_time: 11m, alertname: ReeveMirrorStopped}
 
+  - name: the source deletes a topic, and later another mirror stops
+    interval: 1m
+    input_series:
+      - series: 'reeve_broker_link_mirrors{job="k",instance="a",link="east",state="stopped"}'
+        values: 1x4 2x4
+      - series: 'reeve_broker_link_orphaned_mirrors{job="k",instance="a",link="east"}'
+        values: 1x9
+    alert_rule_test:
+      - {eval_time: 4m, alertname: ReeveMirrorStopped}
+      - eval_time: 7m
+        alertname: ReeveMirrorStopped
+        exp_alerts:
+          - exp_labels: {job: k, link: east, severity: warning}
+            exp_annotations:
+              summary: A mirror of the link east has stopped
+
   - name: the backup of a topic falls behind, and later that of the metadata
     interval: 1m
     input_series:
