@@ -336,12 +336,22 @@ groups:
           description: "`reeve kafka link status LINK` names the mirrors and their troubles. If there is none, the network is too slow or the link's `--rate` too low. A first copy lags until it has caught up."
       - alert: ReeveMirrorStopped
         expr: |
-          max by (job, link) (reeve_broker_link_mirrors{state="stopped"}) > 0
+          max by (job, link) (reeve_broker_link_mirrors{state="stopped"}) > 0 unless max by (job, link)
+          (reeve_broker_link_mirrors{state="stopped"}) <= max by (job, link)
+          (reeve_broker_link_orphaned_mirrors)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "A mirror of the link {{ $labels.link }} has stopped"
           description: "`reeve kafka link status LINK` says why. Retry with `link resume`, make the mirror writable with `link failover`, or delete its topic so that it is copied anew."
+      - alert: ReeveMirrorOrphaned
+        expr: |
+          max by (job) (reeve_broker_finding{kind=~"mirror_orphaned"}) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "A mirror in {{ $labels.job }} has no source"
+          description: "`reeve kafka link status LINK` names it. Delete its topic, or keep it as an ordinary one with `link failover LINK TOPIC`."
       - alert: ReeveLinkFails
         expr: |
           max by (job, link) (reeve_broker_link_troubles) > 0 unless max by (job, link)
