@@ -177,9 +177,10 @@ static void take(struct kissuer *s)
 static void note_failure(struct kissuer *s)
 {
     const struct koauth_place *p = s->place;
-    const char *effect = s->now.hash      ? "what it gave last stays in use"
-                         : is_of_token(s) ? "this node cannot log in at others"
-                                          : "no token can be checked";
+    const char *effect = s->now.hash                       ? "what it gave last stays in use"
+                         : s->iam || s->set->may_be_opaque ? "the other cluster cannot be reached"
+                         : is_of_token(s)                  ? "this node cannot log in at others"
+                                                           : "no token can be checked";
     snprintf(s->failure, sizeof(s->failure), "%.*s", SLICE_ARG(buf_slice(&s->why)));
     s->failures++;
     s->failures_total++;

@@ -93,7 +93,7 @@ void kmsk_put_token(struct buf *to, const struct kaws_keys *k, const char *regio
     struct buf url = {0};
     buf_fmt(&url, "https://kafka.%s.amazonaws.com", region);
     struct query q = presign(k, slice_skip(buf_slice(&url), strlen("https://")), region, now);
-    buf_fmt(&url, "/?");
+    buf_put_u8(&url, '?');
     put_query(&url, &q);
     buf_fmt(&url, "&User-Agent=");
     kaws_put_encoded(&url, SLICE_LIT(AGENT), false);

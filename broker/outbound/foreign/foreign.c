@@ -87,12 +87,20 @@ static void begin_job(struct opening *x, void (*run)(struct env_job *job))
     env->ops->aside(env, &x->job);
 }
 
+// See KOAUTH_SAME_TRUST.
+static bool shares_trust(const struct klistener *l)
+{
+    return l->sasl.oauth && *l->sasl.oauth->tls.issuers &&
+           l->sasl.oauth->tls.issuers == l->tls.issuers;
+}
+
 static void make_client(struct opening *x)
 {
     const struct ksasl *login = &x->text.set.listeners->sasl;
     const struct kclient_settings *own = &x->text.own;
     x->as.login = login->is_on ? login : NULL;
     x->as.tokens = kissuer_new_for(x->all->loop, login);
+    x->foreign.has_new_login = login->iam || shares_trust(x->text.set.listeners);
     x->foreign.stored = x->text.stored;
     x->foreign.exposure = x->text.exposure;
     x->foreign.client = kclient_new(

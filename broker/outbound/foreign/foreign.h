@@ -23,6 +23,7 @@ struct kforeign {
     // says what to do.
     struct slice stored;
     const char *exposure;
+    bool has_new_login; // release 0.3 cannot use it
     void *owner;
     struct slice link; // the owner may set its name, so that the certificates are watched
 };

@@ -125,11 +125,16 @@ bool kpeer_logs_in(const struct kpeer *p)
 
 // ---- versions
 
-void kpeer_greet(struct kpeer *p)
+static void greet(struct kpeer *p, bool tells_release)
 {
     const struct api_versions_request q = {.client_software_name = SLICE_LIT("reeve-broker"),
                                            .client_software_version = SLICE_LIT(REEVE_VERSION)};
-    kpeer_request(p, KAPI_api_versions, p->greeting == KPEER_WITH_RELEASE ? 3 : 0, &q);
+    kpeer_request(p, KAPI_api_versions, tells_release ? 3 : 0, &q);
+}
+
+void kpeer_greet(struct kpeer *p)
+{
+    greet(p, p->greeting == KPEER_WITH_RELEASE);
 }
 
 static bool take_versions(struct kpeer *p, const struct api_versions_response *a)
@@ -139,6 +144,13 @@ static bool take_versions(struct kpeer *p, const struct api_versions_response *a
     for (p->apis_n = 0; p->apis_n < a->api_keys_n; p->apis_n++) {
         const struct api_versions_response_api_key *k = &a->api_keys[p->apis_n];
         p->apis[p->apis_n] = (struct kcluster_api){k->api_key, k->min_version, k->max_version};
+    }
+    // Amazon MSK Serverless does not list version 0.
+    if (a->error_code == KERR_UNSUPPORTED_VERSION && !p->version &&
+        kpeer_version(p, KAPI_api_versions, 1) > 0) {
+        kpeer_expect(p, DIAL_MS);
+        greet(p, true);
+        return true;
     }
     return !a->error_code && (!p->on_versions || p->on_versions(p));
 }

@@ -13,6 +13,7 @@ enum { KEYS_MAX = 16, PATTERN_MAX = 16384, FROM_MAX = 4096, ANSWER_MS = 3000 };
 struct definition {
     struct alter_link_request q; // with the defaults, and with what a reversal inherits
     struct slice source_prefix;  // to store, or null
+    bool has_new_login;
     struct kcall *listing, *acls, *links;
     struct kcalls *brokers;
     const struct metadata_response *source;
@@ -230,15 +231,15 @@ static bool needs_goals(const struct definition *d)
 {
     const struct alter_link_request *q = &d->q;
     return q->excluded_topics.n || q->excluded_groups.n || q->prefix.n || d->source_prefix.n ||
-           q->is_archive > 0 || (q->has_start && q->start != KLINK_START_FIRST);
+           d->has_new_login || q->is_archive > 0 || (q->has_start && q->start != KLINK_START_FIRST);
 }
 
 static void check_release(struct kalteration *x, int32_t broker)
 {
     if (needs_goals(x->state)) {
         ktask_fail(&x->job.task, KERR_UNSUPPORTED_VERSION,
-                   "broker %d has an earlier release, which knows no exclusions, prefixes, starts "
-                   "and archives; complete the upgrade first",
+                   "broker %d has an earlier release, which knows no exclusions, prefixes, starts, "
+                   "archives and logins with IAM; complete the upgrade first",
                    broker);
     } else if (x->action == KLINK_REVERSE) {
         klink_loss(&x->job, klink_loss_in(KLINK_LOSS_UNKNOWN, SLICE_NULL, broker, -1),
@@ -330,6 +331,7 @@ static void try_source(struct ktask *t)
         ktask_fail(t, KERR_INVALID_CONFIG, "the link has a secret, and %s", x->foreign->exposure);
         return;
     }
+    d->has_new_login = x->q->client.p && x->foreign->has_new_login;
     d->listing = klink_list_topics(&x->job, true);
     if (copies_acls(x) || x->action == KLINK_REVERSE) {
         d->acls = klink_list_acls(&x->job);
