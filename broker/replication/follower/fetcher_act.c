@@ -3,6 +3,8 @@
 // Carries out the actions of partition/following.h. A partition is BUSY during each change of its
 // log. If its role ends meanwhile, the next role begins after the change.
 #include "base/mem.h"
+#include "broker/metadata/leaders.h"
+#include "broker/metadata/links.h"
 #include "broker/replication/follower/fetcher.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/compact/compact.h"
@@ -49,10 +51,35 @@ static void delete_below(struct kreplica *p, struct kfollow_action a)
     put_change(c);
 }
 
+// Whether a command has counted the committed records beyond the end of its mirror.
+static bool is_counted(const struct kreplica *p, const struct kmirror *m)
+{
+    struct arena mem = {0};
+    int32_t n;
+    const int64_t *limits = kmirror_read_offsets(m->limits, &mem, &n);
+    bool is = !n || (p->index < n && p->core.high_watermark <= limits[p->index]);
+    arena_fini(&mem);
+    return is;
+}
+
+// Whether the leader lacks these records because a command of a link has cut them. That is no loss.
+static bool follows_cut(const struct kreplica *p, int64_t offset)
+{
+    struct kmirror m = kmirror_of(p->rm->meta, p->topic);
+    struct kmirror_cut cut = kmirror_cut(m.cuts, p->index);
+    int32_t last_epoch = plog_epochs_at(&p->epochs, p->core.log.end - 1);
+    if (m.state == KMIRROR_REWINDING) {
+        return is_counted(p, &m);
+    }
+    return last_epoch >= 0 && last_epoch < cut.epoch &&
+           (offset >= cut.offset || kleaders_latest(p->topic, p->index)->lossy_epoch <= last_epoch);
+}
+
 static void truncate_to(struct kreplica *p, struct kfollow_action a)
 {
+    bool is_cut = a.offset < p->core.log.end && follows_cut(p, a.offset);
     struct change *c = new_change(p, KSTORE_TRUNCATE);
-    c->work.removal = kreplica_removal(p, KREMOVAL_DIVERGED, a.offset);
+    c->work.removal = kreplica_removal(p, is_cut ? KREMOVAL_REVERSED : KREMOVAL_DIVERGED, a.offset);
     c->work.removal.lossy = a.lossy_epoch;
     c->work.epoch = a.epoch;
     c->work.removal.is_full = p->condition.is_paused;

@@ -8,13 +8,12 @@
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/link/alter.h"
 #include "broker/replication/link/survey.h"
-#include "broker/replication/replica/search.h"
 
 struct rewinding {
     struct klink_partitions partitions;
     struct klink_goal *goals; // one for each topic of those
     struct klink_cut *cuts;   // the same
-    struct kcall *listing, *ends, *again, *starts, *local_starts, *source_starts;
+    struct kcall *listing, *ends, *again, *starts, *source_starts;
     struct klink_job *groups;
     void (*next)(struct ktask *t);
 };
@@ -68,7 +67,7 @@ static bool has_topics(struct kalteration *x, const char *otherwise)
 
 // ---- what is cut
 
-// See rewind_log() in mirror/prepare.c.
+// See kcut_run() in mirror/cut.c.
 static int64_t find_kept_end(struct kalteration *x, int32_t topic, int32_t partition, int64_t end)
 {
     struct ktask *t = &x->job.task;
@@ -77,9 +76,7 @@ static int64_t find_kept_end(struct kalteration *x, int32_t topic, int32_t parti
     int64_t cut = r->cuts[topic].ends[partition];
     int64_t start = klink_offset_in(t, r->starts, topic, partition);
     bool is_compacted = own && own->conf.cleanup & KCLEANUP_COMPACT;
-    bool is_emptied =
-        is_compacted ? end != cut
-                     : cut < end && cut < klink_offset_in(t, r->local_starts, topic, partition);
+    bool is_emptied = is_compacted && end != cut;
     return is_emptied || cut < start ? start : cut < end ? cut : end;
 }
 
@@ -182,7 +179,6 @@ static void check_cuts(struct kalteration *x, void (*next)(struct ktask *t))
     }
     r->ends = ask_own(x, PLOG_LATEST);
     r->starts = ask_own(x, PLOG_EARLIEST);
-    r->local_starts = ask_own(x, KSEARCH_LOCAL_START);
     if (x->job.source) {
         r->source_starts =
             ktask_send_to_leaders(klink_at_source(&x->job, t), KAPI_list_offsets,

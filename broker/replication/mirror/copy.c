@@ -35,6 +35,7 @@ void kcopy_new(struct ksource *s, struct kreplica *p, const struct kmirror *m)
                         .state = m->state,
                         .since_ms = m->since_ms,
                         .settled = -1,
+                        .first_epoch = p->core.epoch,
                         .is_own = m->is_own,
                         .tombstones_ms = m->tombstones_ms,
                         .source_start = -1,
@@ -70,6 +71,7 @@ void kcopy_interrupt(struct kcopy *c)
 void kcopy_end(struct kcopy *c)
 {
     kcopy_interrupt(c);
+    kcut_cancel(c);
     kcopy_move(c, NULL);
     LIST_REMOVE(&c->watch, link);
     LIST_REMOVE(c, of_source);

@@ -6,6 +6,7 @@
 //   copy.c      one partition: its queues, and what it does with a response
 //   start.c     how it follows the start of the source's log, and passes what is deleted there
 //   prepare.c   what it does before it fetches, or instead
+//   cut.c       how it cuts its log before it follows another source, or the same one again
 //   lookup.c    asks the source for leaders and first offsets
 //   lane.c      a fetch session, and the appends of its responses
 //   mirrors.c   makes and ends the copies and the sources
@@ -45,11 +46,13 @@ struct kcopy {
     bool trims;       // a task moves the log's start
     bool is_listed;   // the source has responded for it since it came into its lane
     enum kmirror_state state;
-    int64_t since_ms; // of that state
-    int64_t settled;  // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
-    int64_t limit;    // REWINDING: a log that ends beyond this offset is not cut
-    int64_t begin;    // the offset at which the copy was asked to begin
-    bool is_own;      // these two are those of struct kmirror
+    int64_t since_ms;    // of that state
+    int64_t settled;     // ENDING: where the copy has ended, or -1. REWINDING: where it has to end
+    int64_t limit;       // REWINDING: a log that ends beyond this offset is not cut
+    int32_t first_epoch; // of its own partition, when the copy began
+    struct kcut *cut;    // or NULL
+    int64_t begin;       // the offset at which the copy was asked to begin
+    bool is_own;         // these two are those of struct kmirror
     int64_t tombstones_ms;
 
     struct kmirror_skip skip;
@@ -151,6 +154,11 @@ struct slice kstart_pass_hole(struct kcopy *c, const struct khistory *was, struc
 
 void kprepare_run(struct ksource *s);
 void kprepare_cancel(struct ksource *s);
+
+// ---- cut.c
+
+void kcut_run(struct kcopy *c); // after its earlier appends; it may end the copy
+void kcut_cancel(struct kcopy *c);
 
 // ---- lookup.c
 

@@ -153,57 +153,6 @@ static void end_mirror(struct kcopy *c)
     must(kappend_begin(&x->append));
 }
 
-// ---- REWINDING
-
-// It fails if the partition has changed meanwhile.
-static void raise_epoch(struct kreplica *p)
-{
-    struct kcluster_change *change =
-        kchange_message(p->rm->admin, KCLUSTER_ALTER_ISR, p->topic->image->name);
-    kisr_put_state(p, false, change);
-    struct kcluster_partition *state = arena_alloc(&change->mem, sizeof(*state));
-    *state = *change->topic.partitions;
-    state->leader_epoch++;
-    change->topic.partitions = state;
-    change->topic.version = p->topic->image->version;
-    change->brokers_version = -1;
-    kchange_send(p->rm->admin, change);
-}
-
-// Followers find the cut by their epochs, so the records that replace the old ones need a later
-// epoch. A compacted log may have dropped earlier records for those that are cut, on any replica.
-// So it is kept only if it ends at the cut: a shorter one may be the rest or a copy of such a log.
-static void rewind_log(struct kcopy *c)
-{
-    struct kreplica *p = c->replica;
-    bool is_compacted = p->topic->conf.cleanup & KCLEANUP_COMPACT;
-    bool is_suspect = is_compacted && p->core.log.start < p->core.log.end;
-    if (p->core.log.end == c->settled || (p->core.log.end < c->settled && !is_suspect)) {
-        c->is_prepared = true;
-        kcopy_set_trouble(c, NULL);
-    } else if (p->core.log.end > c->settled && p->core.log.end > c->limit) {
-        kcopy_retry(c,
-                    "it cuts nothing, because records up to offset %lld have arrived since the "
-                    "check; repeat `reeve kafka link %s`, which counts them",
-                    (long long)p->core.log.end - 1, c->is_own ? "reverse` or `restore" : "restore");
-    } else if (p->core.proposes) {
-        kcopy_retry(c, "its ISR is changing");
-    } else if (plog_epochs_at(&p->epochs, p->core.log.end - 1) >= p->core.epoch) {
-        raise_epoch(p);
-        kcopy_retry(c, "it waits for a new leader epoch");
-    } else if (!c->trouble) { // so a cut that fails is not repeated without a pause
-        kcopy_retry(c, "it is about to set its last records aside");
-    } else {
-        int64_t end =
-            is_compacted && p->core.log.start < c->settled ? p->core.log.start : c->settled;
-        log_warn(&p->rm->env->log,
-                 "%.*s-%d becomes a mirror, and moves the records from offset %lld on to files "
-                 "*.aside in its folder",
-                 SLICE_ARG(p->topic->image->name), p->index, (long long)end);
-        kreplica_rewind(p, end);
-    }
-}
-
 // ---- all states
 
 static void run_look(struct kstore *s, struct kstore_task *t)
@@ -228,7 +177,7 @@ static void on_looked(struct kstore_task *t)
     } else if (c->state == KMIRROR_ENDING) {
         end_mirror(c);
     } else {
-        rewind_log(c);
+        kcut_run(c);
     }
     free_look(t);
 }

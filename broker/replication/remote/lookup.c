@@ -7,6 +7,7 @@
 #include "broker/config/remote.h"
 #include "broker/replication/remote/remote.h"
 #include "broker/replication/remote/walk.h"
+#include "broker/storage/producers/producers.h"
 
 // ---- life
 
@@ -126,4 +127,61 @@ struct klookup *klookup_state(struct kremote *r, const struct ktier_partition *o
                               const struct ktier_segment *s)
 {
     return begin((struct klookup){.remote = r, .is_for_follower = true}, of, s, get_state);
+}
+
+// ---- the producers in the middle
+
+static void note_batch(struct plog_producers *p, struct kbatch *b)
+{
+    struct plog_marker m =
+        b->attributes & KBATCH_CONTROL ? plog_marker_of(b) : (struct plog_marker){0};
+    kbatch_guess_time(b);
+    plog_producers_note(p, b);
+    if (m.is_marker) {
+        plog_producers_end_txn(p, b, &m);
+    } else if (m.forgets) {
+        plog_producers_clear(p);
+    }
+}
+
+static enum err replay(struct ktransfer *t)
+{
+    struct klookup *x = (struct klookup *)t;
+    struct ktier_manifest manifest;
+    struct plog_producers state = {.seed = x->remote->env->seed};
+    if (x->producers.n && plog_producers_decode(&state, buf_slice(&x->producers))) {
+        snprintf(t->call.why, sizeof(t->call.why), "the snapshot before %s is damaged", x->name);
+        return ERR_CORRUPT;
+    }
+    struct slice parts[KTIER_INDEX_KINDS];
+    struct buf indexes = {0};
+    enum err e =
+        kremote_get_indexes(&t->call, x->name, &x->segment, &x->mem, &manifest, &indexes, parts);
+    buf_fini(&indexes);
+    if (!e) {
+        struct kremote_walk w;
+        struct kbatch b;
+        manifest.segment = x->segment;
+        kremote_walk_init(&w, &t->call, x->name, &manifest, 0);
+        while (kremote_walk_has_more(&w) && !(e = kremote_walk_next(&w, &b)) &&
+               b.base_offset < x->end) {
+            if (kbatch_last_offset(&b) >= x->from) {
+                note_batch(&state, &b);
+            }
+        }
+        kremote_walk_fini(&w);
+    }
+    buf_clear(&x->producers);
+    plog_producers_encode(&state, &x->producers);
+    plog_producers_fini(&state);
+    return e;
+}
+
+struct klookup *klookup_replay(struct kremote *r, const struct ktier_partition *of,
+                               const struct ktier_segment *s, struct slice producers, int64_t from,
+                               int64_t end)
+{
+    struct klookup x = {.remote = r, .is_for_follower = true, .from = from, .end = end};
+    buf_put_slice(&x.producers, producers);
+    return begin(x, of, s, replay);
 }

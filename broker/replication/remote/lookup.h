@@ -20,11 +20,11 @@ struct klookup {
     struct ktier_record segment;
     bool is_for_follower;
 
-    // Of klookup_time().
+    // Of klookup_time() and klookup_replay().
     int64_t ms, from, end;
     struct plog_timestamp_offset found;
 
-    // Of klookup_state(). `done` may take them.
+    // Of klookup_state() and klookup_replay(). `done` may take them.
     struct plog_epochs epochs;
     struct buf producers;
 };
@@ -35,5 +35,9 @@ struct klookup *klookup_time(struct kremote *r, const struct ktier_partition *of
 // Gets what a log needs to go on behind the segment: see plog_continue_at().
 struct klookup *klookup_state(struct kremote *r, const struct ktier_partition *of,
                               const struct ktier_segment *s);
-// The caller of both sets `done` and `owner` afterwards.
+// Brings a snapshot of the producers from the offset `from` to `end`. An empty one has none.
+struct klookup *klookup_replay(struct kremote *r, const struct ktier_partition *of,
+                               const struct ktier_segment *s, struct slice producers, int64_t from,
+                               int64_t end);
+// The caller of each sets `done` and `owner` afterwards.
 void klookup_cancel(struct klookup **x); // `done` is not called; *x may be NULL

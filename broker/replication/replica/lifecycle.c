@@ -12,6 +12,7 @@
 #include "broker/replication/partition/missed_cut.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/remove.h"
+#include "broker/storage/log/tiered.h"
 
 struct log_task {
     struct kstore_task task; // first
@@ -273,11 +274,31 @@ void kreplica_update(struct kreplica *p)
     kreplica_tier_update(p);
 }
 
+struct rewind {
+    struct kstore_task task; // first
+    struct kwork work;
+    struct plog_epochs epochs;
+    struct buf producers; // empty: the offset is on the disk
+};
+
+static enum err continue_in_bucket(const struct rewind *x)
+{
+    struct plog *log = x->work.log->plog;
+    struct kremoval r = x->work.removal;
+    r.reason = KREMOVAL_REBASED;
+    r.bound = r.offset;
+    r.offset = plog_state(log).start;
+    return r.offset < r.bound
+               ? plog_continue_at(log, &r, r.bound, &x->epochs, buf_slice(&x->producers))
+               : ERR_OK;
+}
+
 static void run_rewind(struct kstore *s, struct kstore_task *task)
 {
     (void)s;
+    const struct rewind *x = (struct rewind *)task;
     struct kwork *w = task->work;
-    if (plog_remove(w->log->plog, &w->removal)) {
+    if (plog_remove(w->log->plog, &w->removal) || (x->producers.n && continue_in_bucket(x))) {
         w->error = KERR_KAFKA_STORAGE_ERROR;
     } else {
         plog_begin_epoch(w->log->plog, w->epoch);
@@ -288,13 +309,16 @@ static void run_rewind(struct kstore *s, struct kstore_task *task)
 // same, but begins elsewhere.
 static void on_rewound(struct kstore_task *task)
 {
+    struct rewind *x = (struct rewind *)task;
+    plog_epochs_fini(&x->epochs);
+    buf_fini(&x->producers);
     plog_epochs_fini(&kreplica_of(task->work)->epochs);
     on_task(task);
 }
 
-static void begin_rewind(struct kreplica *p, struct kremoval removal, int32_t epoch)
+static void begin_rewind(struct kreplica *p, struct rewind *t, struct kremoval removal,
+                         int32_t epoch)
 {
-    struct log_task *t = mem_zalloc(sizeof(*t));
     t->task = (struct kstore_task){.op = KSTORE_RUN,
                                    .work = &t->work,
                                    .work_n = 1,
@@ -306,14 +330,31 @@ static void begin_rewind(struct kreplica *p, struct kremoval removal, int32_t ep
     kstore_put(p->rm->store, &t->task);
 }
 
-void kreplica_rewind(struct kreplica *p, int64_t offset)
+static void rewind_leader(struct kreplica *p, struct rewind *x, int64_t offset)
 {
     must(p->core.role == KPART_LEADER);
     must(!p->core.proposes);
     struct kremoval r = kreplica_removal(p, KREMOVAL_REVERSED, offset);
     set_state(p, KREPLICA_OPENING);
     kreplica_stop(p);
-    begin_rewind(p, r, r.leader_epoch);
+    begin_rewind(p, x, r, r.leader_epoch);
+}
+
+void kreplica_rewind(struct kreplica *p, int64_t offset)
+{
+    rewind_leader(p, mem_zalloc(sizeof(struct rewind)), offset);
+}
+
+void kreplica_rewind_into_bucket(struct kreplica *p, int64_t offset,
+                                 const struct plog_epochs *epochs, struct slice producers)
+{
+    struct rewind *x = mem_zalloc(sizeof(*x));
+    must(producers.n);
+    for (size_t i = 0; i < epochs->n; i++) {
+        plog_epochs_assign(&x->epochs, epochs->v[i].epoch, epochs->v[i].start);
+    }
+    buf_put_slice(&x->producers, producers);
+    rewind_leader(p, x, offset);
 }
 
 static void cut_and_enter(struct kreplica *p, int32_t epoch)
@@ -344,7 +385,7 @@ static void cut_and_enter(struct kreplica *p, int32_t epoch)
     struct kremoval r =
         kreplica_removal(p, is_reversed ? KREMOVAL_REVERSED : KREMOVAL_MIRROR_ENDED, offset);
     r.leader_epoch = kleaders_latest(p->topic, p->index)->leader_epoch;
-    begin_rewind(p, r, epoch);
+    begin_rewind(p, mem_zalloc(sizeof(struct rewind)), r, epoch);
 }
 
 void kreplica_configure(struct kreplica *p)

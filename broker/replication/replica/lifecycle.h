@@ -14,6 +14,10 @@ void kreplica_update(struct kreplica *p);
 // The leader of a mirror ends its role, sets its tail aside, and takes the role again. No change
 // of the ISR may be in flight, and no record of its epoch may be cut.
 void kreplica_rewind(struct kreplica *p, int64_t offset);
+// The same for an offset above the start that is only in the bucket. The log goes on there with
+// copies of these epochs and this snapshot of the producers.
+void kreplica_rewind_into_bucket(struct kreplica *p, int64_t offset,
+                                 const struct plog_epochs *epochs, struct slice producers);
 void kreplica_configure(struct kreplica *p); // the same, after an update of the topic
 bool kreplica_is_in_sync(const struct kreplica *p);
 void kreplica_free(struct kreplica *p); // its log must be closed

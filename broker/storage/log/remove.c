@@ -170,10 +170,25 @@ static void note_divergence(struct plog *log, const struct kremoval *r,
     }
 }
 
+// A user has given these records up, so their files must not count as a loss of committed ones.
+static enum err set_cut_aside(struct plog *log, int64_t offset)
+{
+    int64_t committed = log->high_watermark;
+    plog_set_high_watermark(log, offset < committed ? offset : committed);
+    enum err e = plog_salvage_from(log, offset, false);
+    if (e == ERR_NOSPACE && !log->failed) {
+        plog_set_high_watermark(log, committed);
+    }
+    return e;
+}
+
 static enum err remove_tail(struct plog *log, const struct kremoval *r, bool keeps)
 {
     if (r->reason == KREMOVAL_REFETCHING) {
         return plog_salvage_damaged(log, r->offset, r->bound);
+    }
+    if (keeps && r->reason == KREMOVAL_REVERSED) {
+        return set_cut_aside(log, r->offset);
     }
     if (keeps) {
         bool is_given_up = r->reason == KREMOVAL_DIVERGED && log->conf.allows_unclean;

@@ -1,9 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/storage/tier/plan.h"
 
+// A leader that was cut inside a segment in the bucket cannot copy the part before the cut again.
+// So that part counts once a whole segment continues it.
 int64_t ktier_copied_end(const struct ktier_replica *r)
 {
-    return ktier_list_copied_end(r->list, r->epochs, r->local_start, r->high_watermark);
+    int64_t end = ktier_list_copied_end(r->list, r->epochs, r->local_start, r->high_watermark);
+    for (int64_t cut, next; ktier_list_find(r->list, r->epochs, end, &cut); end = next) {
+        next = ktier_list_copied_end(r->list, r->epochs, cut, r->high_watermark);
+        if (next == cut) {
+            break;
+        }
+    }
+    return end;
 }
 
 // From the start on, the highest copy may be of a lost history.

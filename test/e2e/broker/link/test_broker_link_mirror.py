@@ -14,13 +14,17 @@ from linked import (
     ALTER,
     DRY_RUN,
     FAILOVER,
+    ONE,
     PAUSE,
     PROMOTE,
     RESUME,
+    STOPPED,
+    THREE,
     Link,
     batches_of,
+    produce,
 )
-from tiered import EARLIEST
+from tiered import EARLIEST, LATEST
 
 NOW_MS = int(time.time() * 1000)
 
@@ -79,6 +83,58 @@ def test_skipped_offsets_are_shown_until_they_are_acknowledged(source, target, l
     skip(link, log, 2)
     assert link.mirror(name)["partitions"][0]["skipped"] == 2
     assert [x["count"] for x in link.send(PROMOTE + DRY_RUN)["losses"]] == [7]
+
+
+@pytest.mark.long
+def test_a_pause_is_judged_by_the_sources_delete_retention_ms(mock, target, name):
+    def batch(at):
+        return kwire.batch([b"x"], keys=[b"key"], base=at, time=NOW_MS)
+
+    log = mock.topics[name] = Partition({0: batch(0)}, end=1, settings={
+        "cleanup.policy": "compact", "delete.retention.ms": "1"})
+    link = Link(target, name).create(mock, ".*", settings=[
+        {"name": "delete.retention.ms", "value": "86400000"}])
+    link.wait_end(name, 1)
+    link.ask(PAUSE)
+    link.wait_partition(name, lambda p: p["lag_ms"] > 5000)
+    log.records[0], log.end = batch(2), 3
+    link.ask(RESUME)
+    assert "compacted tombstones away" in link.wait_state(name, STOPPED)["why"]
+    link.remove()
+
+
+# ---- a later beginning
+
+
+@pytest.mark.parametrize("roles", [ONE, pytest.param(THREE, marks=pytest.mark.long)],
+                         ids=["one node", "three nodes"])
+def test_a_mirror_with_a_prefix_begins_inside_a_batch_and_a_transaction(source, sites, name, roles):
+    def check():
+        for topic, start in starts.items():
+            mirror, log = target.log("east." + topic), source.log(topic)
+            assert link.wait_end(mirror.topic, log.offset(LATEST))["skipped"] == 0
+            assert mirror.offset(EARLIEST) == start
+            assert mirror.read() == log.read(start)
+
+    (target,) = sites(roles)
+    target.wait_brokers_known()
+    starts = {f"{name}-batch": 2, f"{name}-commit": 1, f"{name}-abort": 1, f"{name}-end": 2}
+    batch, *open_ones, ended = (source.topic(topic) for topic in starts)
+    assert not produce(source, batch.topic, kwire.batch(
+        [b"x"] * 4, times=[NOW_MS + i - 2 for i in range(4)]))["error_code"]
+    ended.fill(2, time_ms=NOW_MS - 1)
+    for log in open_ones:
+        me = log.client.producer(log.topic)
+        log.fill(1, me, NOW_MS - 1).fill(2, me, NOW_MS).end(me, log is open_ones[0])
+    link = Link(target, name).create(source, name + ".*", prefix="east.", has_start=True,
+                                     start=NOW_MS, is_archive=1, replicas=len(roles))
+    check()
+    target.kill()
+    for topic in starts:
+        source.log(topic).fill(1)
+    target.revive()
+    check()
+    assert not link.send(PROMOTE + DRY_RUN).get("losses")
 
 
 # ---- old sources
@@ -158,3 +214,24 @@ def test_a_source_without_fetch_sessions(mock, target, name, monkeypatch, versio
     link.wait_end(name, 4)
     assert offsets(target.log(name)) == [2, 3]
     link.remove()
+
+
+@pytest.mark.long
+def test_partitions_that_do_not_fit_into_one_request_take_turns(sites, monkeypatch):
+    class Source(MockSource):
+        largest = 0
+
+        def on_fetch(self, request):
+            self.largest = max(self.largest, sum(len(t["topic"]) for t in request["topics"]))
+            return super().on_fetch(request)
+
+    monkeypatch.setitem(link_mock.VERSIONS, "fetch", (4, 6))
+    (target,) = sites(ONE)
+    with Source() as mock:
+        mock.topics = {f"{i:0240}": Partition() for i in range(9600)}
+        Link(target, "many").create(mock, ".*")
+        for _ in range(2):
+            for log in mock.topics.values():
+                log.fetched.clear()
+            target.wait(lambda: all(log.fetched for log in mock.topics.values()), "all are fetched")
+        assert 200_000 < mock.largest < 256 << 10
