@@ -302,8 +302,8 @@ SERVICES = {
 
 
 @pytest.mark.parametrize("service", [
-    "serverless",
-    *(pytest.param(s, marks=pytest.mark.long) for s in ("confluent", "redpanda"))])
+    "serverless", "hubs",
+    *(pytest.param(s, marks=pytest.mark.long) for s in ("hubs-kcat", "confluent", "redpanda"))])
 def test_a_service_is_copied_and_left(world, service):
     text, wanted, versions = SERVICES[service]
     world.front.imitate(
