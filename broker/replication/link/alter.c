@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
+#include "broker/replication/link/review.h"
 
 enum {
     ATTEMPTS = 5,
@@ -187,7 +188,8 @@ static void resume(struct kalteration *x)
         if (forgets) {
             kalteration_aim(x, *name, &(struct klink_goal){.aim = KLINK_AIM_FORGET});
         }
-        if (forgets || klink_mirror(&x->job, *name).state == KMIRROR_STOPPED) {
+        struct kmirror m = klink_mirror(&x->job, *name);
+        if (forgets || (m.state == KMIRROR_STOPPED && !klink_is_orphan(m.state, m.why))) {
             all[n++] = *name;
         }
     }

@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "broker/config/setting_table.h"
+#include "broker/replication/link/review.h"
 
 // ---- text: "end 0", or "follow SEEN_MS ID SOURCE_ID own|copy ENDS LIMITS"
 
@@ -101,7 +102,8 @@ enum klink_step klink_next_step(const struct klink_goal *g, struct slice link,
     case KLINK_AIM_END:
         return applies ? end(topic, m) : KLINK_STEP_NONE;
     case KLINK_AIM_RETRY:
-        if (!applies || m->state != KMIRROR_STOPPED || m->since_ms > g->seen_ms) {
+        if (!applies || m->state != KMIRROR_STOPPED || m->since_ms > g->seen_ms ||
+            klink_is_orphan(m->state, m->why)) { // that goes on by itself
             return KLINK_STEP_NONE;
         }
         m->state = KMIRROR_COPYING;

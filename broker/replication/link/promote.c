@@ -5,6 +5,7 @@
 // the groups' offsets and the ACLs. A client's rights do not suffice to stop the source's producers.
 // A failover needs nothing, and only its dry run looks at the source.
 #include "broker/replication/link/alter.h"
+#include "broker/replication/link/review.h"
 #include "broker/replication/link/survey.h"
 
 enum {
@@ -117,14 +118,26 @@ static void check_stillness(struct kalteration *x)
     }
 }
 
-// Returns how many of the mirrors copy.
+static bool has_open_mirrors(const struct kalteration *x)
+{
+    bool has = false;
+    for (int32_t i = 0; i < x->topics_n; i++) {
+        enum kmirror_state state = klink_mirror(&x->job, x->topics[i]).state;
+        has |= state != KMIRROR_ENDING && state != KMIRROR_ENDED;
+    }
+    return has;
+}
+
+// Returns how many of the mirrors copy. The survey judges those whose source is gone or excluded.
 static int32_t check_states(struct kalteration *x)
 {
     int32_t n = 0;
     for (int32_t i = 0; i < x->topics_n; i++) {
-        enum kmirror_state state = klink_mirror(&x->job, x->topics[i]).state;
+        struct kmirror m = klink_mirror(&x->job, x->topics[i]);
+        enum kmirror_state state = m.state;
         n += state == KMIRROR_COPYING;
-        if (state != KMIRROR_COPYING && state != KMIRROR_ENDING && state != KMIRROR_ENDED) {
+        if (state != KMIRROR_COPYING && state != KMIRROR_ENDING && state != KMIRROR_ENDED &&
+            !klink_is_orphan(state, m.why)) {
             kalteration_obstruct(
                 x, "the mirror %.*s is %s; `reeve kafka link failover` makes it writable as it is",
                 SLICE_ARG(x->topics[i]), kmirror_state_name(state));
@@ -228,7 +241,7 @@ static void on_surveyed(struct ktask *t)
     if (p->survey->obstacle) {
         kalteration_obstruct(x, "%s", p->survey->obstacle);
     }
-    if (has_work && f->code) {
+    if (f->code && has_open_mirrors(x)) {
         ktask_fail(t, f->code, "%s", f->text);
     } else if (has_work) {
         p->ends = ask_source(x, false);
@@ -253,10 +266,10 @@ void kalteration_promote(struct kalteration *x)
     struct klink_conf conf = klink_conf_of(&x->job);
     x->state = arena_zalloc(&x->job.task.mem, sizeof(struct ending));
     int32_t copying = check_states(x);
-    if (conf.is_paused && copying) {
+    if (conf.is_paused && has_open_mirrors(x)) {
         kalteration_obstruct(x, "the link is paused; resume it first");
     }
-    if (conf.is_paused || (!copying && (x->q->only_n || x->obstacle))) {
+    if (conf.is_paused || (!copying && x->obstacle) || (!has_open_mirrors(x) && x->q->only_n)) {
         end_mirrors(x);
     } else {
         kalteration_connect(x, conf.client, survey_for_promotion);

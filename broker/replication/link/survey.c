@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/replication/link/creation.h"
+#include "broker/replication/link/review.h"
 
 // ---- partitions
 
@@ -245,6 +246,15 @@ static void add_mirror(struct klink_survey *x, struct slice name,
     int32_t n = own->image->partitions_n;
     bool is_same = theirs && (ktopic_id_is_null(&m.source_id) ||
                               memcmp(&m.source_id, &theirs->topic_id, sizeof(m.source_id)) == 0);
+    if (klink_is_orphan(m.state, m.why)) {
+        const char *text = arena_fmt(&t->mem, "%.*s becomes writable as it is: %.*s",
+                                     SLICE_ARG(name), SLICE_ARG(m.why));
+        klink_trouble(&x->job, "%s", text);
+        if (theirs) {
+            klink_loss(&x->job, klink_loss_of(KLINK_LOSS_TOPIC, name), "%s", text);
+        }
+        return;
+    }
     if (!theirs) {
         x->obstacle = "the source lacks the topic of a mirror; see `reeve kafka link status`";
     } else if (!is_same || n < theirs->partitions_n) {

@@ -66,6 +66,20 @@ def test_a_promotion_names_topics_and_gaps(source, target, link, name):
     assert link.mirror(name)["state"] == ENDED
 
 
+def test_a_deleted_source_is_no_loss_but_an_excluded_one_is(source, target, link, name):
+    gone, excluded = f"{name}.gone", f"{name}.excluded"
+    for topic in name, gone, excluded:
+        source.topic(topic).fill(1)
+        link.wait_copied(topic)
+    source.delete(gone)
+    link.ask(linked.ALTER, excluded_topics=excluded)
+    for topic in gone, excluded:
+        link.wait_state(topic, linked.STOPPED)
+    assert link.ask(linked.RESUME)["topics"] == []
+    assert losses(target, NO, "promote", name) == [("topic", excluded, None)]
+    assert link.end(PROMOTE, gone) == {gone: [1]}
+
+
 def test_an_acceptance_covers_only_the_list_that_was_shown(source, target, link, name):
     source.topic(name).fill(10)
     link.wait_copied(name)
