@@ -35,7 +35,7 @@ static inline enum korigin korigin_of_epoch(int32_t epoch)
 // The generation of a link's OffsetCommit that must move no offset back.
 enum { KCOPY_ONLY_FORWARD = -2 };
 
-// Why a coordinator refuses a link's offset. Earlier releases of the link only warn of the first two.
+// Why a coordinator refuses a link's offset. An earlier link only warns of the first two.
 #define KCOPY_HAS_MEMBERS KERR_UNKNOWN_MEMBER_ID
 #define KCOPY_IS_OWN      KERR_ILLEGAL_GENERATION
 #define KCOPY_IS_AHEAD    KERR_DUPLICATE_RESOURCE

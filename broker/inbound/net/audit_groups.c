@@ -48,11 +48,11 @@ void kaudit_restore_offsets(struct krequest *r, const struct restore_offsets_req
 void kaudit_alter_share_group_offsets(struct krequest *r,
                                       const struct alter_share_group_offsets_request *q)
 {
-    begin(r, KEVENT_offsets_changed, "sets the offsets of", q->group_id);
     if (slice_eq_str(r->head.client, KCOPY_CLIENT_ID) &&
         krequest_may_cluster(r, KACL_CLUSTER_ACTION)) {
-        kaudit_mark_routine(r);
+        return; // a link copies them in each round
     }
+    begin(r, KEVENT_offsets_changed, "sets the offsets of", q->group_id);
     for (int32_t i = 0; i < q->topics_n; i++) {
         const struct alter_share_group_offsets_request_topic *t = &q->topics[i];
         const char *topic = kaudit_text(r, t->topic_name);

@@ -10,7 +10,7 @@ import link_mock
 import linked
 import pytest
 import releases
-from cluster import ZOOKEEPER
+from cluster import KRAFT, ZOOKEEPER
 from harness import free_port
 from link_load import Cable
 from link_mock import MockSource, Partition
@@ -294,7 +294,7 @@ def test_offsets_wait_for_the_output_of_their_group(old_source, target, name):
 def test_offsets_of_an_earlier_release_go_on_following(sites):
     source, target = sites(ONE, THREE, start=False)
     source.start()
-    target.start(program=releases.binary(releases.V0_3))
+    target.start(program=releases.V0_3)
     source.topic("t").fill(99)
     link = Link(target, "east").create(source, "t")
     groups = [f"g{i}" for i in range(8)]
@@ -312,7 +312,7 @@ def test_offsets_of_an_earlier_release_go_on_following(sites):
     target.client.commit("moved", "t", 60)
     for offset, node in enumerate(target.nodes):
         node.stop()
-        node.start(releases.binary(releases.REEVE))
+        node.start(releases.REEVE)
         target.settle()
         move(20 + offset)
         pass_rounds(link, "t", "witness")
@@ -322,6 +322,40 @@ def test_offsets_of_an_earlier_release_go_on_following(sites):
     target.start()
     link.wait_offset("idle", "t", 5)
     assert target.client.committed("moved", "t") == 60
+
+
+@pytest.mark.long
+def test_kafka_reads_offsets_that_have_an_origin(tmp_path, make_server, source, name):
+    with Site(tmp_path / "target", ["broker"], mode=ZOOKEEPER,
+              service=make_server({"tickTime": 2000})) as target:
+        target.start()
+        source.topic(name).fill(9)
+        source.client.commit(name, name, 4)
+        link = Link(target, name).create(source, name, groups=name)
+        link.wait_offset(name, name, 4)
+        target.client.commit("own", name, 7)
+        link.remove()
+        target.stop()
+        files = ",".join(map(str, target.nodes[0].folders("__consumer_offsets-*/*.log")))
+        shown = target.tools.check("kafka-dump-log.sh", "--offsets-decoder", "--files", files)
+        assert all(f'"offset":{at},"leaderEpoch":-1' in shown for at in (4, 7)), shown
+        target.start(program=KAFKA)
+        assert [target.client.committed(group, name) for group in (name, "own")] == [4, 7]
+
+
+@pytest.mark.long
+def test_both_types_of_groups_follow_from_kafka(tmp_path, target, name):
+    with Site(tmp_path / "kafka", mode=KRAFT) as source:
+        source.format().start()
+        source.topic(name).fill(9)
+        link = Link(target, name).create(source, name)
+        for offset in 3, 8, 1:
+            set_share_start(source, name + "-share", name, offset)
+            pass_rounds(link, name, name)
+            assert share_start(target, name + "-share", name) == offset
+        assert not link.describe()["troubles"]
+        assert link.end(PROMOTE) == {name: [9]}
+        link.remove()
 
 
 def commit_all(site, groups, topic, offset):
