@@ -148,7 +148,8 @@ static void take_names(struct acls *x, struct krights_names *groups, struct krig
     x->job.lacks_some |= groups->is_partial || ids->is_partial;
 }
 
-// Kafka hides the value of this setting, and lists it only if it is set.
+// Kafka hides the value of this setting, and lists it only if it is set. If the link's user may not
+// see it, she is no super user, and so has an ACL of her own on each mirror of a closed source.
 static bool is_source_closed(const struct acls *x)
 {
     const struct describe_configs_response *r = x->setting ? x->setting->response : NULL;
@@ -162,13 +163,16 @@ static bool is_source_closed(const struct acls *x)
 
 static void ask_for_setting(struct acls *x, struct ktask *source)
 {
-    static struct slice key = SLICE_LIT(EVERYONE);
+    const struct metadata_response *listed = x->job.root->listed;
+    int32_t node = listed && listed->brokers_n ? listed->brokers->node_id : x->listing->node;
+    struct slice *key = arena_alloc(&source->mem, sizeof(*key));
+    *key = SLICE_LIT(EVERYONE);
     struct describe_configs_request *q = KTASK_NEW(source, describe_configs_request);
     q->resources = KTASK_NEW(source, describe_configs_request_resource);
     q->resources_n = 1;
     *q->resources = (struct describe_configs_request_resource){
-        RESOURCE_BROKER, slice_str(arena_fmt(&source->mem, "%d", x->listing->node)), &key, 1};
-    x->setting = ktask_send(source, kto_node(x->listing->node), KAPI_describe_configs, q);
+        RESOURCE_BROKER, slice_str(arena_fmt(&source->mem, "%d", node)), key, 1};
+    x->setting = ktask_send(source, kto_node(node), KAPI_describe_configs, q);
 }
 
 // ---- what differs
@@ -491,7 +495,7 @@ static void on_own_names(struct ktask *t)
     struct ktask *source = klink_at_source(&x->job, t);
     take_names(x, &x->survey.groups.here, &x->survey.transactions.here);
     ask_for_names(x, source);
-    if (x->job.keeper->meta->set->everyone && x->listing->node >= 0) {
+    if (x->job.keeper->meta->set->everyone) {
         ask_for_setting(x, source);
     }
     ktask_then(t, on_their_names);

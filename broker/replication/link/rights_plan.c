@@ -6,8 +6,9 @@
 #include "broker/metadata/metadata.h"
 
 enum {
-    BOOK_MAX = 600000,  // bytes; the link's znode needs room for its client, and for its goals
-    TWINS_ROOM = 50000, // more bytes for the keys that replace those of twins
+    BOOK_MAX = 600000,    // bytes; the link's znode needs room for its client, and for its goals
+    CLIENT_ROOM = 200000, // a larger client takes room from the book
+    TWINS_ROOM = 50000,   // more bytes for the keys that replace those of twins
     NAMES_MAX = 3 * KLIMIT_STORED_NAME_BYTES, // of an ACL that can be stored here
     COPIES_MAX = 250000                       // of a link; each broker has all ACLs in memory
 };
@@ -108,24 +109,27 @@ static void list_rules(struct planner *p)
                            (p->rules.n + p->book->of[KRIGHT_LENT].n + 1) * sizeof(struct kright *));
 }
 
+// A spared copy is forgotten with its last rule.
 static void forget_unneeded(struct planner *p)
 {
-    struct krights kept = {0}, spared = p->book->of[KRIGHT_SPARED];
-    size_t before = p->plan->after.n;
+    struct krights kept = {0}, unneeded = {0}, spared = p->book->of[KRIGHT_SPARED];
     for (size_t i = 0; i < p->rules.n; i++) {
         if (p->rules.v[i].added && !p->is_needed[i]) {
-            krights_forget(&p->plan->after, KRIGHT_RULE, &p->rules.v[i], p->mem);
+            krights_add(&unneeded, p->rules.v[i], p->mem);
         }
     }
-    for (size_t i = 0; i < p->rules.n && spared.n && p->plan->after.n > before; i++) {
+    for (size_t i = 0; i < p->rules.n && spared.n && unneeded.n; i++) {
         if (p->is_needed[i] || !p->rules.v[i].gone) {
             krights_add(&kept, p->rules.v[i], p->mem);
         }
     }
-    for (size_t i = 0, n = p->plan->after.n > before ? spared.n : 0; i < n; i++) {
+    for (size_t i = 0; i < spared.n && unneeded.n; i++) {
         if (!krights_have_cover(kept, spared.v[i].target, &spared.v[i].acl)) {
             krights_forget(&p->plan->after, KRIGHT_SPARED, &spared.v[i], p->mem);
         }
+    }
+    for (size_t i = 0; i < unneeded.n; i++) {
+        krights_forget(&p->plan->after, KRIGHT_RULE, &unneeded.v[i], p->mem);
     }
 }
 
@@ -450,6 +454,8 @@ void krights_plan(const struct krights_facts *f, struct arena *mem, struct krigh
     const struct krights_book *book = f->survey->book;
     struct planner p = {f, book, mem, to, .stamp = book->serial + 1, .bytes = book->bytes};
     bool allows[KACL_RESOURCES] = {0};
+    size_t client_bytes = f->survey->conf->client.n;
+    p.bytes += client_bytes > CLIENT_ROOM ? client_bytes - CLIENT_ROOM : 0;
     *to = (struct krights_plan){0};
     for (size_t i = 0; i < book->of[KRIGHT_SPARED].n; i++) {
         const struct kright *r = &book->of[KRIGHT_SPARED].v[i];
