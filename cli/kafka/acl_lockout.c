@@ -54,11 +54,24 @@ static bool list_present(struct foresight *f)
     return kshell_try(f->k, &f->present.task);
 }
 
-static void read_settings(struct foresight *f)
+// Returns -1 if no broker is known.
+static int32_t find_broker(struct kshell *k)
+{
+    struct ktask t;
+    struct metadata_request *q = KSHELL_NEW(k, metadata_request);
+    q->topics = KSHELL_ARRAY(k, metadata_request_topic, 1);
+    struct kcall *call = ktask_send(kshell_task(k, &t), kto_any(), KAPI_metadata, q);
+    call->timeout_ms = PATIENCE_MS;
+    const struct metadata_response *r = kshell_try(k, &t) ? call->response : NULL;
+    int32_t node = r && r->brokers_n ? r->brokers->node_id : -1;
+    ktask_fini(&t);
+    return node;
+}
+
+static void read_settings(struct foresight *f, int32_t node)
 {
     struct kshell *k = f->k;
     struct slice keys[] = {SLICE_LIT(EVERYONE), SLICE_LIT(SUPER_USERS)};
-    int32_t node = f->present.calls[0]->node;
     struct describe_configs_request_resource resource = {
         RESOURCE_BROKER, slice_str(arena_fmt(&k->mem, "%d", node)), keys, 2};
     struct describe_configs_request q = {.resources = &resource, .resources_n = 1};
@@ -199,8 +212,9 @@ int kshell_check_new_acls(struct kshell *k, const struct kmanage_acl *v, size_t 
 {
     struct foresight f = {k, v, n, .openness = UNKNOWN};
     int code = CLI_OK;
-    if (list_present(&f)) {
-        read_settings(&f);
+    int32_t node = list_present(&f) ? find_broker(k) : -1;
+    if (node >= 0) {
+        read_settings(&f, node);
     }
     int16_t failure = f.present.task.failure.code;
     if (!k->interrupted && !failure) {
