@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/backup/contents.h"
 
+#include "base/hash.h"
 #include "base/slice_text.h"
 #include "broker/base/common.h"
 #include "broker/metadata/links.h"
@@ -27,7 +28,21 @@ static struct slice default_of(const struct kmetadata *meta, struct slice key, s
 
 // ---- saving
 
-static void add_topic(const struct ktopic *t, struct arena *mem, struct saved_cluster *c)
+// Kafka's tools and earlier releases can store a longer string. It must not stop the backup.
+static bool fits(const struct kmetadata *meta, struct slice owner, const struct kcluster_setting *x)
+{
+    bool does = x->key.n <= KLIMIT_STRING_BYTES && x->value.n <= KLIMIT_STRING_BYTES;
+    if (!does) {
+        log_some(
+            &meta->env->log, LOG_WARN, LOG_ONE, hash_bytes(0, owner),
+            "The backup lacks %.*s of %.*s, because it is too long (" KLIMIT_NAME(STRING_BYTES) ")",
+            SLICE_ARG(kmsg_shorten(x->key)), SLICE_ARG(owner));
+    }
+    return does;
+}
+
+static void add_topic(const struct kmetadata *meta, const struct ktopic *t, struct arena *mem,
+                      struct saved_cluster *c)
 {
     const struct kcluster_topic *image = t->image;
     if (image->deleting || !image->partitions_n || ktopic_name_is_internal(image->name) ||
@@ -45,7 +60,8 @@ static void add_topic(const struct ktopic *t, struct arena *mem, struct saved_cl
     memcpy(to->id.bytes, image->id, sizeof(to->id.bytes));
     for (int32_t i = 0; i < image->settings_n; i++) {
         const struct kcluster_setting *x = &image->settings[i];
-        if (!slice_ends_with(x->key, ".replication.throttled.replicas")) { // they name brokers
+        bool names_brokers = slice_ends_with(x->key, ".replication.throttled.replicas");
+        if (!names_brokers && fits(meta, image->name, x)) {
             to->settings[to->settings_n++] = (struct saved_setting){x->key, x->value};
         }
     }
@@ -71,16 +87,18 @@ static void add_entity(const struct kmetadata *meta, const struct kcluster_topic
     // A restored topic has another id and may lack records, so it is no mirror.
     if (!image->settings_n || slice_eq_str(image->name, KCOMMON_ENTITY) ||
         slice_eq_str(image->name, KHEALING_ENTITY) || slice_eq_str(image->name, KSAVED_ENTITY) ||
-        klinks_own_path(image->name)) {
+        klinks_own_path(image->name) || image->name.n > KLIMIT_STRING_BYTES) {
         return;
     }
     struct saved_entity *to = &c->entities[c->entities_n++];
     *to = (struct saved_entity){image->name, kmsg_make(mem, &kmsg_saved_setting, image->settings_n),
-                                image->settings_n};
+                                0};
     for (int32_t i = 0; i < image->settings_n; i++) {
-        const struct kcluster_setting *x = &image->settings[i];
-        to->settings[i] = (struct saved_setting){
-            x->key, may_save(meta, image->name, x->key) ? x->value : SLICE_NULL};
+        struct kcluster_setting x = image->settings[i];
+        x.value = may_save(meta, image->name, x.key) ? x.value : SLICE_NULL;
+        if (fits(meta, image->name, &x)) {
+            to->settings[to->settings_n++] = (struct saved_setting){x.key, x.value};
+        }
     }
 }
 
@@ -92,7 +110,7 @@ struct saved_cluster *kcontents_of(const struct kmetadata *meta, struct arena *m
     c->group_partitions = groups ? groups->image->partitions_n : 0;
     c->topics = kmsg_make(mem, &kmsg_saved_topic, (int32_t)meta->topics.table.n);
     for (size_t i = 0; i < meta->topics.table.n; i++) {
-        add_topic(meta->topics.by_name[i], mem, c);
+        add_topic(meta, meta->topics.by_name[i], mem, c);
     }
     c->entities = kmsg_make(mem, &kmsg_saved_entity, (int32_t)meta->entities.table.n);
     for (const struct kentity **e = kentities_sorted(&meta->entities, mem); *e; e++) {
@@ -101,7 +119,9 @@ struct saved_cluster *kcontents_of(const struct kmetadata *meta, struct arena *m
     c->defaults = kmsg_make(mem, &kmsg_saved_setting, DELETING_KEYS);
     for (; c->defaults_n < DELETING_KEYS; c->defaults_n++) {
         struct slice key = slice_str(deleting_keys[c->defaults_n]);
-        c->defaults[c->defaults_n] = (struct saved_setting){key, default_of(meta, key, mem)};
+        struct kcluster_setting x = {key, default_of(meta, key, mem)};
+        c->defaults[c->defaults_n] = (struct saved_setting){
+            key, fits(meta, SLICE_LIT("the defaults"), &x) ? x.value : SLICE_NULL};
     }
     c->features = kmsg_make(mem, &kmsg_saved_setting, KFEATURES);
     for (enum kfeature f = 0; f < KFEATURES; f++) {
@@ -201,8 +221,8 @@ int32_t kcontents_find_missing(const struct kmetadata *meta, const struct saved_
             }
             const char *why = obstacle(meta, e->path, x, mem);
             if (why) {
-                to->losses[to->losses_n++] = slice_str(arena_fmt(
-                    mem, "%.*s of %.*s: %s", SLICE_ARG(x->name), SLICE_ARG(e->path), why));
+                to->losses[to->losses_n++] = kmsg_shorten(slice_str(arena_fmt(
+                    mem, "%.*s of %.*s: %s", SLICE_ARG(x->name), SLICE_ARG(e->path), why)));
             } else {
                 change.settings[change.settings_n++] = (struct kcluster_setting){x->name, x->value};
             }

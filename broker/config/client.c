@@ -353,6 +353,9 @@ enum err kclient_settings_finish(struct ksettings *s, struct kclient_settings *o
     s->is_client = true;
     rename_keys(s, warnings);
     enum err e = apply(s, why);
+    if (!e && out->client_id && strlen(out->client_id) > INT16_MAX) {
+        e = refuse(take(s, "client.id"), "is too long for the protocol", why);
+    }
     e = e ? e : read_routes(s, out, why);
     e = e ? e : read_bootstrap(s, out, why);
     e = e ? e : read_timeout(s, &out->timeout_ms, why);

@@ -510,7 +510,7 @@ static void write_length(const struct writer *w, int64_t n, bool is_short)
 
 struct slice kmsg_shorten(struct slice s)
 {
-    size_t n = KLIMIT_STRING_BYTES;
+    size_t n = KLIMIT_STRING_BYTES / 4; // so it still fits when another text quotes it
     if (s.n <= n) {
         return s;
     }
@@ -553,7 +553,7 @@ FOLDED void write_one(const struct writer *w, const struct kmsg_field *f, const 
         bool null = !s.p && s.n == 0 && may_be_null(f, w->version);
         if (f->kind == KMSG_STR && __builtin_expect(s.n > KLIMIT_STRING_BYTES, 0)) {
             *w->too_long = *w->too_long ? *w->too_long : f->name;
-            s = kmsg_shorten(s);
+            break;
         }
         write_length(w, null ? -1 : (int64_t)s.n, f->kind == KMSG_STR);
         if (s.n && !s.p) {
@@ -704,14 +704,14 @@ const char *kmsg_find_long(struct kmsg_form form, const void *msg)
 
 void kmsg_encode(struct buf *b, struct kmsg_form form, const void *msg)
 {
-    write_message(b, form, msg, SIZE_MAX, NULL);
+    const char *too_long = write_message(b, form, msg, SIZE_MAX, NULL);
+    must(!too_long);
 }
 
 bool kmsg_encode_with_gaps(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
                            size_t *gaps)
 {
-    write_message(b, form, msg, max, gaps);
-    return b->n <= max;
+    return !write_message(b, form, msg, max, gaps) && b->n <= max;
 }
 
 bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg, size_t max,
@@ -720,7 +720,7 @@ bool kmsg_encode_elements(struct buf *b, struct kmsg_form form, const void *msg,
     const char *too_long = NULL;
     write_elements(&(struct writer){b, form.version, form.flexible, max, NULL, &too_long}, f,
                    kmsg_array(msg, f), write_struct);
-    return b->n <= max;
+    return !too_long && b->n <= max;
 }
 
 // ---- printing

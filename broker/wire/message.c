@@ -8,17 +8,22 @@ void kmessage_put_request(struct buf *b, const struct kapi_header *h, const void
 }
 
 // Kafka: ForwardingManager and DefaultKafkaPrincipalBuilder.serialize().
-void kmessage_put_envelope(struct buf *b, const struct kapi_header *h, const void *msg,
+bool kmessage_put_envelope(struct buf *b, const struct kapi_header *h, const void *msg,
                            const struct default_principal_data *principal, struct slice address)
 {
     struct buf request = {0}, who = {0};
-    kmessage_put_request(&request, h, msg);
+    kapi_put_header(&request, h);
     kout_i16(&who, 0);
-    kmsg_encode(&who, (struct kmsg_form){&kmsg_default_principal_data, 0, true}, principal);
+    bool fits =
+        kmsg_try_encode(&request, kapi_request_form(kapi_find(h->key), h->version), msg) &&
+        kmsg_try_encode(&who, (struct kmsg_form){&kmsg_default_principal_data, 0, true}, principal);
     struct envelope_request q = {buf_slice(&request), buf_slice(&who), address};
-    kmsg_encode(b, kapi_request_form(kapi_find(KAPI_envelope), 0), &q);
+    if (fits) {
+        kmsg_encode(b, kapi_request_form(kapi_find(KAPI_envelope), 0), &q);
+    }
     buf_fini(&request);
     buf_fini(&who);
+    return fits;
 }
 
 void *kmessage_get_response(struct kin *in, int16_t key, int16_t version, size_t memory_max,

@@ -41,8 +41,8 @@ static bool parse_voter(struct slice text, struct arena *mem, struct kcontroller
         return false;
     }
     host = slice_skip(host, has_brackets);
-    if (!host.n || memchr(host.p, '\0', host.n) || !plog_number(slice_cut(&text, ':'), &port) ||
-        !port || port > UINT16_MAX) {
+    if (!host.n || host.n > KLIMIT_STORED_NAME_BYTES || memchr(host.p, '\0', host.n) ||
+        !plog_number(slice_cut(&text, ':'), &port) || !port || port > UINT16_MAX) {
         return false;
     }
     *voter = (struct kcontroller){

@@ -138,6 +138,11 @@ enum err kraft_batch_decode(const struct kbatch *b, struct arena *a, struct buf 
 
 // ---- encoding
 
+const char *kraft_record_find_long(const struct kraft_record *r)
+{
+    return kmsg_find_long(form_of(r), &r->body);
+}
+
 void kraft_record_encode(struct buf *b, const struct kraft_record *r)
 {
     must(r->version >= 0);

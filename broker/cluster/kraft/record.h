@@ -51,7 +51,9 @@ must_check enum err kraft_record_decode(const struct krecord *from, bool is_cont
 // The same for all b->count records of a batch, whose checksum is checked.
 must_check enum err kraft_batch_decode(const struct kbatch *b, struct arena *a, struct buf *why,
                                        struct kraft_record **records);
-// Appends the value of a record, in r->version.
+// The name of a field whose string is too long for a record, or NULL.
+const char *kraft_record_find_long(const struct kraft_record *r);
+// Appends the value of a record without such a field, in r->version.
 void kraft_record_encode(struct buf *b, const struct kraft_record *r);
 // Appends a batch of n > 0 records. Either all are control records, or none is.
 void kraft_batch_encode(struct buf *b, int64_t offset, int32_t epoch, int64_t now_ms,

@@ -130,6 +130,8 @@ struct writer {
     int64_t offset;
     struct kraft_record batch[BATCH_RECORDS];
     size_t n;
+    struct buf *why;
+    enum err error;
 };
 
 static void flush(struct writer *w)
@@ -145,7 +147,15 @@ static void flush(struct writer *w)
 static void put(struct writer *w, struct kraft_record r)
 {
     r.version = kraft_level_version(w->level, r.type);
-    if (r.version >= 0) {
+    const char *field = r.version >= 0 && !w->error ? kraft_record_find_long(&r) : NULL;
+    if (field) {
+        bool is_setting = r.type == KRAFT_CONFIG_RECORD;
+        buf_fmt(w->why, "The cluster has a %s of more than the %d bytes that Kafka reads%s%.*s",
+                field, INT16_MAX, is_setting ? ", in the setting " : "",
+                SLICE_ARG(is_setting ? kmsg_shorten(r.config.name) : SLICE_LIT("")));
+        w->error = ERR_LIMIT;
+    }
+    if (r.version >= 0 && !w->error) {
         w->batch[w->n++] = r;
     }
     if (w->n == BATCH_RECORDS) {
@@ -249,7 +259,8 @@ static enum err check_room(const struct writer *w, enum kraft_kind kind, int16_t
 
 enum err kraft_snapshot_encode(struct buf *b, const struct kraft_image *m, struct buf *why)
 {
-    struct writer w = {.out = b, .m = m, .level = m->level ? m->level : KRAFT_LEVEL_MAX};
+    struct writer w = {
+        .out = b, .m = m, .level = m->level ? m->level : KRAFT_LEVEL_MAX, .why = why};
     enum err e = kraft_level_check(w.level, why);
     e = e ? e : kraft_image_check_whole(m, why);
     e = e ? e : check_room(&w, KRAFT_SCRAMS, KRAFT_LEVEL_SCRAM, "SCRAM credentials", why);
@@ -270,5 +281,5 @@ enum err kraft_snapshot_encode(struct buf *b, const struct kraft_image *m, struc
     flush(&w);
     PUT(&w, FOOTER, .footer = {0});
     flush(&w);
-    return ERR_OK;
+    return w.error;
 }

@@ -204,7 +204,7 @@ enum err kback_stage(struct kback *b, struct kexport *x, char id[KROLL_ID_TEXT +
     struct buf snapshot = {0};
     enum err e = kraft_snapshot_encode(&snapshot, &x->image, &x->why);
     if (e) {
-        buf_fmt(&x->why, "; name a later release with --release\n");
+        buf_fmt(&x->why, "%s\n", e == ERR_LIMIT ? "" : "; name a later release with --release");
         e = ERR_INVALID;
     }
     e = e ? e : check_room(b, x, b->set->is_controller ? snapshot.n : 0);

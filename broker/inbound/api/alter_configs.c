@@ -65,6 +65,15 @@ static bool check_operation(struct kpending *op, struct kpending_item *i, struct
     return !i->error;
 }
 
+// A list that was appended to may not fit into a response any more.
+static bool check_length(const struct kconfig_change *c, struct buf *why)
+{
+    if (c->value.n > KLIMIT_STRING_BYTES) {
+        buf_fmt(why, "%.*s would be too long (" KLIMIT_NAME(STRING_BYTES) ")", SLICE_ARG(c->key));
+    }
+    return c->value.n <= KLIMIT_STRING_BYTES;
+}
+
 // ---- topics
 
 static bool check_change(struct khandlers *h, struct kpending *op, struct kpending_item *i,
@@ -81,7 +90,7 @@ static bool check_change(struct khandlers *h, struct kpending *op, struct kpendi
         c->value = kconfig_edit_list(h->meta, current, c, op->mem);
     }
     struct buf why = {0};
-    bool good = kconfig_check(h->meta, c->key, c->value, &why);
+    bool good = check_length(c, &why) && kconfig_check(h->meta, c->key, c->value, &why);
     if (!good) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
     }
@@ -185,7 +194,7 @@ static bool resolve(const struct khandlers *h, struct kconfig stored, struct kco
         struct slice current = kconfig_own(stored, c->key);
         c->value = kconfig_edit_list(h->meta, current.p || !e ? current : e->value, c, mem);
     }
-    return true;
+    return check_length(c, why);
 }
 
 // Tools write back all stored settings, so an unchanged value is not checked.

@@ -258,6 +258,30 @@ static void describe_broker(const struct khandlers *h, struct krequest *r,
     }
 }
 
+static bool is_too_long(const struct describe_configs_response_config *c)
+{
+    bool is = c->name.n > KLIMIT_STRING_BYTES || c->value.n > KLIMIT_STRING_BYTES;
+    for (int32_t i = 0; i < c->synonyms_n; i++) {
+        is |= c->synonyms[i].value.n > KLIMIT_STRING_BYTES;
+    }
+    return is;
+}
+
+// Kafka's tools and earlier releases can store a longer setting. It costs only its own resource.
+static void check_lengths(struct krequest *r, struct describe_configs_response_result *to)
+{
+    for (int32_t i = 0; i < to->configs_n; i++) {
+        if (is_too_long(&to->configs[i])) {
+            to->error_code = KERR_INVALID_CONFIG;
+            to->error_message = slice_str(arena_fmt(
+                &r->mem,
+                "%.*s has more than the %d bytes that the protocol allows; set or delete it",
+                SLICE_ARG(kmsg_shorten(to->configs[i].name)), KLIMIT_STRING_BYTES));
+            to->configs_n = 0;
+        }
+    }
+}
+
 void kserve_describe_configs(struct khandlers *h, struct krequest *r)
 {
     const struct describe_configs_request *q = r->msg;
@@ -283,6 +307,7 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             to->error_code = KERR_INVALID_REQUEST;
             to->error_message = slice_str("only topics, groups, brokers and loggers have settings");
         }
+        check_lengths(r, to);
     }
     krequest_respond(r, out);
 }

@@ -69,7 +69,13 @@ struct kquery *kquery_of(struct env_job *job)
 
 void kquery_answer(struct kquery *query, const struct quorum_answer *a)
 {
-    kmsg_encode(&query->answer, answer_form(), a);
+    if (!kmsg_try_encode(&query->answer, answer_form(), a)) {
+        struct quorum_answer refusal = {
+            .error_code = KERR_UNKNOWN_SERVER_ERROR,
+            .error_message =
+                SLICE_LIT("the response has a string that is too long for the protocol")};
+        kmsg_encode(&query->answer, answer_form(), &refusal);
+    }
     query->home->ops->post(query->home, &query->job);
 }
 

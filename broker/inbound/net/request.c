@@ -190,13 +190,36 @@ void krequest_serve(struct krequest *r)
 
 // ---- responses
 
-static void refuse_too_large(const struct krequest *r)
+// `bytes` of it were encoded.
+static void refuse_too_large(const struct krequest *r, size_t bytes)
 {
-    kconn_refuse(r->conn, "the response to its request %s is too large (%s)", r->api->name,
-                 KLIMIT_NAME(RESPONSE_BYTES));
+    kconn_refuse(r->conn, "the response to its request %s %s", r->api->name,
+                 bytes > KLIMIT_RESPONSE_BYTES
+                     ? "is too large (" KLIMIT_NAME(RESPONSE_BYTES) ")"
+                     : "has a string that is too long (" KLIMIT_NAME(STRING_BYTES) ")");
 }
 
-// Returns false if the response is too large.
+// The error that replaces a response with too long a string, which another program or an earlier
+// release may have stored. NULL: the response has no field for that.
+static void *make_refusal(struct krequest *r)
+{
+    const struct kmsg_struct *type = kapi_response_form(r->api, r->head.version).type;
+    const struct kmsg_field *code = kmsg_field(type, "error_code");
+    const struct kmsg_field *message = kmsg_field(type, "error_message");
+    if (!code || !kmsg_in_version(code, r->head.version) || r->split || r->records.ranges_n) {
+        return NULL;
+    }
+    uint8_t *response = kmsg_make(&r->mem, type, 1);
+    memcpy(response + code->at, &(int16_t){KERR_UNKNOWN_SERVER_ERROR}, sizeof(int16_t));
+    struct slice text = SLICE_LIT("the response has a string that is too long for the protocol "
+                                  "(" KLIMIT_NAME(STRING_BYTES) ")");
+    if (message) {
+        memcpy(response + message->at, &text, sizeof(text));
+    }
+    return response;
+}
+
+// Returns false if the response or one of its strings is too large.
 static bool encode(struct krequest *r, const void *response)
 {
     // One batch may be larger than any limit, and a consumer must get past it.
@@ -226,8 +249,13 @@ static bool encode(struct krequest *r, const void *response)
 static void respond(struct krequest *r, void *response)
 {
     if (!encode(r, response)) {
-        refuse_too_large(r);
-        return;
+        response = r->out.n <= KLIMIT_RESPONSE_BYTES ? make_refusal(r) : NULL;
+        if (!response) {
+            refuse_too_large(r, r->out.n);
+            return;
+        }
+        buf_clear(&r->out);
+        encode(r, response);
     }
     int32_t throttle_ms = kquotas_on_response(r);
     if (throttle_ms && !r->is_unsupported) {
@@ -262,7 +290,7 @@ void krequest_respond(struct krequest *r, const void *response)
         kconn_on_response(r->conn, r);
         return;
     case KSPLIT_TOO_LARGE:
-        refuse_too_large(r);
+        refuse_too_large(r, r->split->elements.n);
         break;
     case KSPLIT_COMPLETE:
         respond(r, writable);

@@ -77,19 +77,30 @@ static void on_result(void *owner, const struct kcluster_update *n)
 
 // ---- the request
 
-static void send(struct kforward *f, struct kforward_slot *slot, int32_t left_ms)
+static bool encode(const struct kforward *f, struct buf *body)
 {
     const struct ksender *s = &f->sender;
-    struct kcluster_change *c = kchange_message(f->admin, KCLUSTER_ASK, SLICE_NULL);
-    struct buf body = {0};
-    if (s->user.p) {
-        kmessage_put_envelope(
-            &body, &(struct kapi_header){f->key, f->version, 0, s->client_id}, f->request,
-            &(struct default_principal_data){.type = SLICE_LIT("User"), .name = s->user},
-            slice_of(s->address.ip, s->address.family == 6 ? 16 : 4));
-    } else {
-        kmsg_encode(&body, kapi_request_form(kapi_find(f->key), f->version), f->request);
+    if (!s->user.p) {
+        return kmsg_try_encode(body, kapi_request_form(kapi_find(f->key), f->version), f->request);
     }
+    return kmessage_put_envelope(
+        body, &(struct kapi_header){f->key, f->version, 0, s->client_id}, f->request,
+        &(struct default_principal_data){.type = SLICE_LIT("User"), .name = s->user},
+        slice_of(s->address.ip, s->address.family == 6 ? 16 : 4));
+}
+
+static bool send(struct kforward *f, struct kforward_slot *slot, int32_t left_ms)
+{
+    const struct ksender *s = &f->sender;
+    struct buf body = {0};
+    if (!encode(f, &body)) {
+        fail(f, KERR_INVALID_REQUEST,
+             "the request cannot be forwarded, because the user's name or another string is too "
+             "long (" KLIMIT_NAME(STRING_BYTES) ")");
+        buf_fini(&body);
+        return false;
+    }
+    struct kcluster_change *c = kchange_message(f->admin, KCLUSTER_ASK, SLICE_NULL);
     c->ask.key = s->user.p ? KAPI_envelope : f->key;
     c->ask.version = s->user.p ? 0 : f->version;
     c->ask.request = arena_copy(&c->mem, buf_slice(&body));
@@ -102,9 +113,10 @@ static void send(struct kforward *f, struct kforward_slot *slot, int32_t left_ms
     slot->of = f;
     kchange_await(f->admin, &slot->change, c, on_result, slot);
     kchange_send(f->admin, c);
+    return true;
 }
 
-// Sends the request if a slot is free. Only its result or its timeout completes it.
+// Sends the request if a slot is free. Then only its result or its timeout completes it.
 //
 // Large requests share one slot. A controller may need seconds for each, and their clients are
 // dropped while memory is short. With several in line, it would work only for dropped clients.
@@ -114,8 +126,9 @@ static bool advance(void *owner)
     int64_t left_ms = mono_diff_ms(f->deadline, f->admin->env->now);
     size_t first = f->is_large ? KFORWARD_SLOTS - 1 : 0;
     for (size_t i = first; i < KFORWARD_SLOTS && !f->slot && left_ms > 0; i++) {
-        if (!f->admin->forwarded[i].change.is_open) {
-            send(f, &f->admin->forwarded[i], (int32_t)left_ms);
+        if (!f->admin->forwarded[i].change.is_open &&
+            !send(f, &f->admin->forwarded[i], (int32_t)left_ms)) {
+            return true;
         }
     }
     return false;

@@ -80,7 +80,7 @@ static void take_result(struct kpending_item *item, const struct kcluster_update
         return;
     }
     item->error = n->error;
-    item->text = arena_copy(a->mem, n->text);
+    item->text = arena_copy(a->mem, kmsg_shorten(n->text));
     item->settings = n->number;
     item->done = n->error || a->needs_only_result;
     if (a->needs_only_result) {

@@ -55,16 +55,17 @@ static bool choose_version(struct kexchange *x, const struct kpeer *p, const cha
     return false;
 }
 
-static void put_envelope(const struct kexchange *x, const void *msg, struct buf *frame)
+static bool put_envelope(const struct kexchange *x, const void *msg, struct buf *frame)
 {
     const struct kcaller *as = x->waiter->caller;
     const struct kapi_header inner = {x->call->key, x->call->version, 0, x->client->as.client_id};
-    kmessage_put_envelope(frame, &inner, msg,
-                          &(struct default_principal_data){.type = as->type, .name = as->name},
-                          slice_of(as->address.ip, as->address.family == 6 ? 16 : 4));
+    return kmessage_put_envelope(
+        frame, &inner, msg, &(struct default_principal_data){.type = as->type, .name = as->name},
+        slice_of(as->address.ip, as->address.family == 6 ? 16 : 4));
 }
 
-static void put_series(struct kexchange *x, const struct kpeer *p, struct buf *frames)
+// Returns the request that has too long a string, or NULL.
+static const void *put_series(struct kexchange *x, const struct kpeer *p, struct buf *frames)
 {
     const struct kcall *c = x->call;
     const struct kapi *api = kapi_find(c->key);
@@ -72,10 +73,13 @@ static void put_series(struct kexchange *x, const struct kpeer *p, struct buf *f
     x->responses_n = 0;
     for (size_t i = 0; i < (size_t)c->series_n; i++) {
         size_t at = frames->n;
-        kpeer_encode(p, frames, c->key, c->version,
-                     (const uint8_t *)c->request + i * api->request->size);
+        const void *msg = (const uint8_t *)c->request + i * api->request->size;
+        if (!kpeer_encode(p, frames, c->key, c->version, msg)) {
+            return msg;
+        }
         be32_put(frames->p + at, (uint32_t)(frames->n - at - 4));
     }
+    return NULL;
 }
 
 // The brokers of Kafka 3 list Envelope, and close the connection when they get one.
@@ -102,15 +106,26 @@ bool kexchange_encode(struct kexchange *x, const struct kpeer *p, const char *wh
         return false;
     }
     const void *msg = c->adapt ? c->adapt(c) : c->request;
+    bool fits;
     if (c->series_n) {
-        put_series(x, p, frame);
+        fits = !(msg = put_series(x, p, frame));
     } else if (x->waiter->caller) {
         kpeer_encode_header(p, frame, KAPI_envelope, 0);
-        put_envelope(x, msg, frame);
+        fits = put_envelope(x, msg, frame);
     } else {
-        kpeer_encode(p, frame, c->key, c->version, msg);
+        fits = kpeer_encode(p, frame, c->key, c->version, msg);
     }
-    return true;
+    if (fits) {
+        return true;
+    }
+    char name[64];
+    const char *field = kmsg_find_long(kapi_request_form(kapi_find(c->key), c->version), msg);
+    x->code = KERR_INVALID_REQUEST;
+    x->is_final = true;
+    buf_fini(frame);
+    buf_fmt(&x->why, "the %s of a %s request is too long; Kafka's protocol allows %d bytes",
+            field ? field : "user", kexchange_name(c->key, name), KLIMIT_STRING_BYTES);
+    return false;
 }
 
 static void decode(struct kexchange *x, struct slice body, const char *who)

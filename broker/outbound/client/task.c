@@ -165,6 +165,7 @@ void ktask_fail(struct ktask *t, int16_t code, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, size, fmt, ap);
     va_end(ap);
+    text[kmsg_shorten(slice_of(text, size - 1)).n] = 0;
     t->failure = (struct kfailure){code ? code : KERR_UNKNOWN_SERVER_ERROR, text};
     cancel_children(t);
     wake(t);

@@ -179,11 +179,17 @@ void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, 
     kapi_put_header(frame, &(struct kapi_header){key, version, 0, p->as->client_id});
 }
 
-void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
+bool kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
                   const void *msg)
 {
     kpeer_encode_header(p, frame, key, version);
-    kmsg_encode(frame, kapi_request_form(kapi_find(key), version), msg);
+    struct kmsg_form form = kapi_request_form(kapi_find(key), version);
+    if (!kmsg_try_encode(frame, form, msg)) {
+        warn(p, "A request to ", "is not sent, because a string is too long for its field ",
+             slice_str(kmsg_find_long(form, msg)));
+        buf_fini(frame);
+    }
+    return frame->n;
 }
 
 static void send_and_free(struct kpeer *p, struct buf *out)
@@ -216,6 +222,11 @@ void kpeer_send_series(struct kpeer *p, struct buf *frames, int32_t n)
 
 void kpeer_send(struct kpeer *p, struct buf *frame)
 {
+    if (!frame->n) {
+        p->pending_key = KAPI_api_versions; // no response comes
+        kpeer_expect(p, 0);
+        return;
+    }
     be32_put(frame->p, (uint32_t)(frame->n - 4));
     kpeer_send_series(p, frame, 1);
 }

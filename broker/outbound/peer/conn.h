@@ -96,8 +96,9 @@ const struct kcluster_api *kpeer_api(const struct kpeer *p, int16_t key); // NUL
 // Returns `last`, or the highest version that the other side lists if that is lower.
 int16_t kpeer_version(const struct kpeer *p, int16_t key, int16_t last);
 void kpeer_request(struct kpeer *p, int16_t key, int16_t last, const void *msg); // in that version
-// A request in two steps, with a given version.
-void kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
+// A request in two steps, with a given version. False: a string is too long, and the frame is
+// empty. If it is sent all the same, the request times out.
+bool kpeer_encode(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version,
                   const void *msg);
 void kpeer_encode_header(const struct kpeer *p, struct buf *frame, int16_t key, int16_t version);
 void kpeer_send(struct kpeer *p, struct buf *frame); // frees the frame

@@ -161,8 +161,7 @@ enum err kpoint_encode(const struct backup_point *p, struct buf *to)
     must(is_sound(p));
     struct buf plain = {0};
     size_t at = to->n;
-    kmsg_encode(&plain, form, p);
-    if (plain.n > KPOINT_BYTES_MAX) {
+    if (!kmsg_try_encode(&plain, form, p) || plain.n > KPOINT_BYTES_MAX) {
         buf_fini(&plain);
         return ERR_LIMIT;
     }

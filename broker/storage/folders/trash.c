@@ -111,9 +111,9 @@ static enum err write_note(struct env *env, const char *folder, const struct tra
 {
     struct buf bytes = {0};
     buf_put_u8(&bytes, VERSION);
-    kmsg_encode(&bytes, note_form, note);
+    bool fits = kmsg_try_encode(&bytes, note_form, note);
     buf_put_i32(&bytes, (int32_t)crc32c(0, buf_slice(&bytes)));
-    enum err e = bytes.n > PLOG_SMALL_MAX / 2
+    enum err e = !fits || bytes.n > PLOG_SMALL_MAX / 2
                      ? ERR_LIMIT
                      : plog_small_replace(env, folder, PLOG_TRASH_NOTE, buf_slice(&bytes));
     buf_fini(&bytes);

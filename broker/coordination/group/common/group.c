@@ -39,9 +39,11 @@ struct slice kgroup_message(struct kgroup_coord *c, const char *fmt, va_list ap)
 struct slice kgroup_not_found(struct kgroup_coord *c, struct slice id, enum kgroup_type wanted)
 {
     struct arena *mem = &c->frame.mem;
-    return slice_str(kgroup_find(c, id) ? arena_fmt(mem, "Group %.*s is not a %s group.",
-                                                    SLICE_ARG(id), c->types[wanted]->name)
-                                        : arena_fmt(mem, "Group %.*s not found.", SLICE_ARG(id)));
+    struct slice shown = kmsg_shorten(id);
+    return slice_str(kgroup_find(c, id)
+                         ? arena_fmt(mem, "Group %.*s is not a %s group.", SLICE_ARG(shown),
+                                     c->types[wanted]->name)
+                         : arena_fmt(mem, "Group %.*s not found.", SLICE_ARG(shown)));
 }
 
 // ---- groups

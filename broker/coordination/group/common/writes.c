@@ -178,7 +178,10 @@ void kwrites_respond(struct kgroup *g, const struct kcoord_request *r, const voi
         return;
     }
     buf_clear(&c->value);
-    kmsg_encode(&c->value, form_of(r), response);
+    if (!kmsg_try_encode(&c->value, form_of(r), response)) {
+        refuse(c, r, KERR_UNKNOWN_SERVER_ERROR);
+        return;
+    }
     struct kheld *h = hold(g->part, w, c->value.n);
     h->request = r;
     h->response = ktext_keep(buf_slice(&c->value));

@@ -89,6 +89,48 @@ def test_names_stay_text(shell):
     shell.ok("acl", "delete", "--principal", name, "-y")
 
 
+def test_a_first_acl_is_announced(shell, tmp_path):
+    def warnings(at, command):
+        done = at.run("acl", "create", "--operation", "describe", *command.split())
+        assert done.returncode == OK, done
+        return done.stderr.decode()
+
+    assert not warnings(shell, "--allow-principal link --cluster --topic * --dry-run")
+    b = brokers.Broker(tmp_path, allow_everyone_if_no_acl_found="true",
+                       authorizer_class_name="kafka.security.authorizer.AclAuthorizer").start()
+    try:
+        everyone = Shell(b.address)
+        assert "allow.everyone.if.no.acl.found=true, so a first ACL closes each topic" in warnings(
+            everyone, "--allow-principal link --topic *")
+        assert not warnings(everyone, "--allow-principal ann --topic t")
+        code, shown = everyone.in_terminal("acl", "create", "--allow-principal", "link",
+                                           "--operation", "describe", "--cluster", typed=b"n\n")
+        assert code == NO and b"you lose the right to manage ACLs" in shown
+        assert not acls(everyone, "--cluster")
+        assert "you lose" not in warnings(
+            everyone, "--allow-principal ANONYMOUS --operation alter --cluster")
+        assert not warnings(everyone, "--allow-principal link --cluster")
+        assert "you lose" in warnings(everyone, "--deny-principal * --cluster")
+    finally:
+        b.stop()
+
+
+def test_a_string_that_is_too_long_is_never_cut(broker):
+    shell, key = Shell(broker.address), "leader.replication.throttled.replicas"
+    said = shell.fails(NO, "group", "describe", "g" * 32768)
+    assert "is too long; Kafka's protocol allows 32767 bytes" in said and len(said) < 10000
+    assert "client.id" in shell.run("topic", "list", "-X", "client.id=" + "c" * 32768).stderr.decode()
+    shell.ok("topic", "create", "appended")
+    answers = [broker.ask("incremental_alter_configs", 1, resources=[
+        {"resource_type": 2, "resource_name": "appended", "configs": [
+            {"name": key, "config_operation": 2,
+             "value": ",".join(f"{i}:{node}" for i in range(3000))}]}])["responses"][0]
+        for node in (1, 2)]
+    assert not answers[0]["error_code"] and "would be too long" in answers[1]["error_message"]
+    described = broker.ask("consumer_group_describe", 0, group_ids=["g" * 32767])["groups"][0]
+    assert described["error_code"] and described["group_id"] == "g" * 32767
+
+
 @pytest.mark.parametrize(("words", "reason"), [
     ("acl create --allow-principal a --operation read", "name a resource"),
     ("acl create -t t --operation read", "name a user"),

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/slice_text.h"
 #include "broker/server/parts.h"
 #include "broker/wire/batch.h"
 #include "test/support/kbroker_rig.h"
@@ -38,7 +39,7 @@ static void assert_refused(const struct krig *r, uint32_t conn, const char *limi
 
 // ---- requests
 
-// The encoder cuts long strings, so this Heartbeat is made by hand.
+// The encoder refuses long strings, so this Heartbeat is made by hand.
 static void send_heartbeat(struct krig *r, uint32_t conn, size_t group_bytes)
 {
     struct buf b = {0};
@@ -84,8 +85,9 @@ static void test_a_long_string_that_is_stored(void **state)
     for (int16_t version = 1; version <= 3; version++) {
         krig_ask(r, c, KAPI_describe_acls, version, 1, &q);
         const struct describe_acls_response *a = krig_answer(r, c, KAPI_describe_acls, version, 1);
-        assert_true(
-            slice_eq(a->resources[0].acls[0].principal, slice_head(buf_slice(&name), 32766)));
+        assert_int_equal(a->error_code, KERR_UNKNOWN_SERVER_ERROR);
+        assert_true(slice_ends_with(a->error_message, "(" KLIMIT_NAME(STRING_BYTES) ")"));
+        assert_int_equal(a->resources_n, 0);
     }
     buf_fini(&name);
     krig_free(&r);
