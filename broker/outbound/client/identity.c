@@ -67,8 +67,10 @@ static bool is_in_doubt(const struct kclient *c, const struct kstation *s)
 
 static void ask(struct kpeer *p, int16_t key, int16_t version, const void *msg)
 {
+    const struct kcluster_api *api = kpeer_api(p, key); // Amazon MSK Serverless has no old versions
+    bool has_later = api && api->first > version && api->first <= kapi_find(key)->last;
     struct buf frame = {0};
-    kpeer_encode(p, &frame, key, version, msg);
+    kpeer_encode(p, &frame, key, has_later ? api->first : version, msg);
     kpeer_send(p, &frame);
 }
 
@@ -123,9 +125,8 @@ void kidentity_step(struct kclient *c, const struct kstation *s, enum kproof *as
     struct arena mem = {0};
     struct kin in = kin_of(body);
     bool is_of_node = *asked == KPROOF_NODE;
-    const void *r =
-        kmessage_get_response(&in, is_of_node ? KAPI_describe_configs : KAPI_metadata,
-                              is_of_node ? CONFIGS_VERSION : METADATA_VERSION, DECODED_MAX, &mem);
+    const void *r = kmessage_get_response(&in, is_of_node ? KAPI_describe_configs : KAPI_metadata,
+                                          p->version, DECODED_MAX, &mem);
     *asked = KPROOF_NODE;
     if (!r) {
         buf_fmt(&p->why, "has sent a response that is malformed");
