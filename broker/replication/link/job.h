@@ -146,7 +146,7 @@ struct klink_following *kkeeper_following(const struct kkeeper *k,
 enum klink_groups_task {
     KLINK_GROUPS_FOLLOW,  // copies the offsets
     KLINK_GROUPS_LAST,    // the same before mirrors end; each group that still lacks some is a loss
-    KLINK_GROUPS_PREVIEW, // changes nothing; each own group that is beyond the root's cuts is a loss
+    KLINK_GROUPS_PREVIEW, // changes nothing; each own group beyond the root's cuts is a loss
     KLINK_GROUPS_REWIND   // lowers the own offsets in the topics that are REWINDING
 };
 
