@@ -34,6 +34,7 @@ static const char usage[] =
     "  --kraft        such a cluster under a model of Kafka's controllers\n"
     "  --tiered       such a cluster with tiered storage; also with --roles or --kraft\n"
     "  --linked       such a cluster and its mirror; also with --roles or --tiered\n"
+    "  --commands     two such clusters whose links get commands in any order\n"
     "  --healing      such a cluster that heals itself; also with --roles or --tiered\n"
     "  --quorum       only the controllers of such nodes, with a simple writer\n"
     "  --readers N    threads that answer reads early (0, 1, 2: several; by chance)\n"
@@ -72,6 +73,7 @@ static void add(struct total *t, const struct figures *f)
     t->fig.mirrored += f->mirrored;
     t->fig.cut_records += f->cut_records;
     t->fig.promotions += f->promotions;
+    t->fig.commands += f->commands;
     t->fig.losses += f->losses;
     t->fig.sim_ns += f->sim_ns;
     for (int k = 0; k < FAULTS; k++) {
@@ -110,6 +112,10 @@ static void print_total(const struct options *o, const struct total *t)
         printf("%" PRIu64 " entries, %" PRIu64 " starts, %" PRIu64 " leaders, %" PRIu64
                " allowed losses\n",
                f->commits, f->boots, f->leaders, f->losses);
+    } else if (o->commands) {
+        printf("%" PRIu64 " records, %" PRIu64 " starts, %" PRIu64 " link commands, %" PRIu64
+               " promotions without losses, %" PRIu64 " cut records\n",
+               f->batches, f->boots, f->commands, f->promotions, f->cut_records);
     } else if (cluster) {
         printf("%" PRIu64 " batches, %" PRIu64 " transactions, %" PRIu64 " starts, %" PRIu64
                " leaders, %" PRIu64 " from the ELR, %" PRIu64 " allowed losses",
@@ -371,7 +377,9 @@ static bool parse(struct command *c, int argc, char **argv)
         } else if (strcmp(argv[i], "--healing") == 0) {
             c->o.scenario = &cluster_scenario;
             c->o.healing = true;
-        } else if (strcmp(argv[i], "--production") == 0) {
+        } else if (strcmp(argv[i], "--production") == 0 || strcmp(argv[i], "--commands") == 0) {
+            c->o.commands |= strcmp(argv[i], "--commands") == 0;
+            c->o.linked |= c->o.commands;
             c->o.scenario = &cluster_scenario;
             c->o.production = true;
             c->o.brokers = 3;
@@ -391,6 +399,9 @@ static bool parse(struct command *c, int argc, char **argv)
         return false;
     }
     if (c->o.linked && (c->o.kraft || drill_kind_of(&c->o) != FAULTS)) {
+        return false;
+    }
+    if (c->o.commands && (c->o.tiered || c->o.plant || c->plants)) {
         return false;
     }
     if (c->o.healing && (c->o.kraft || c->o.linked || c->o.brokers == 1 || c->o.brokers == 2 ||

@@ -69,6 +69,7 @@ struct options {
     bool kraft;          // of a cluster: its brokers are under Kafka's controllers
     bool tiered;         // of a cluster: it has tiered storage
     bool linked;         // of a cluster: a second one mirrors it
+    bool commands;       // of two such clusters: their links get commands in any order
     bool healing;        // of a cluster: self-healing acts, and has its own drill
     bool production;     // of a cluster: it is the one that the manual recommends
     enum excuse refused; // a check fails instead of using it
@@ -110,7 +111,7 @@ struct figures {
         grants, calls;
     uint64_t batches, losses, eligible_leaders, copies; // of clusters
     uint64_t points, cuts; // restore points, and those that were judged as one cut
-    uint64_t mirrored, promotions, cut_records; // of links
+    uint64_t mirrored, promotions, cut_records, commands; // of links
     uint64_t faults[FAULTS], reached[REACHED_COUNT], excuses[EXCUSES];
     int64_t sim_ns;
 };

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "sim/broker/pair.h"
 #include "sim/broker/quorum_truth.h"
+#include "sim/broker/sites.h"
 #include "sim/kafka/controllers.h"
 #include "sim/store.h"
 
@@ -71,6 +72,7 @@ static struct cluster *new_cluster(struct world *w)
     struct cluster *c = mem_zalloc(sizeof(*c));
     c->w = c->truth.w = w;
     c->truth.cluster = c;
+    c->stage = w->opt.commands ? STAGE_DRILL : STAGE_BEGIN;
     c->has_storm = drill_kind_of(&w->opt) == FAULTS;
     c->trial.kind = w->opt.kraft || w->opt.linked ? FAULTS : trial_kind_of(&w->opt);
     return c;
@@ -120,8 +122,9 @@ static void add_second(struct cluster *first)
     cluster_draw_settings(c);
     add_brokers(c);
     cluster_draw_faults(c);
-    add_users(first, roles, sizeof(roles) / sizeof(const struct role *));
-    add_users(c, roles, sizeof(roles) / sizeof(const struct role *));
+    size_t n = w->opt.commands ? 0 : sizeof(roles) / sizeof(const struct role *);
+    add_users(first, roles, n);
+    add_users(c, roles, n);
 }
 
 static void begin(struct world *w)
@@ -367,8 +370,24 @@ static bool advance(struct cluster *c, struct buf *why)
     return true;
 }
 
+// An event may run inside the start of a broker, which would then wait for the whole run.
+static void look_at_sites(struct world *w)
+{
+    for (uint32_t i = 0; i < w->hosts_n; i++) {
+        if (w->hosts[i]->waits) {
+            look_later(w);
+            return;
+        }
+    }
+    sites_run(w->cluster);
+}
+
 static void look(struct world *w)
 {
+    if (w->opt.commands) {
+        look_at_sites(w);
+        return;
+    }
     struct cluster *c = w->cluster;
     struct buf why = {0};
     cluster_look_for_faults(c);

@@ -17,6 +17,7 @@
 //   queue.h      the same for the records of a share group
 //   tiers.h      the same for tiered storage
 //   pair.h       a second cluster that mirrors the first one
+//   sites.h      two clusters whose links get commands in any order
 //   health.c     whether the cluster has recovered
 //   user.h       producers, consumers, members of a group, an administrator
 //   drills.c     what happens to whole clusters; operator.h and sim/ledger have their checks

@@ -145,7 +145,7 @@ struct linker {
     int64_t digest; // of its losses, which she accepts
 };
 
-static struct slice client_of(const struct cluster *source, struct arena *mem)
+struct slice pair_client_of(const struct cluster *source, struct arena *mem)
 {
     const char *text = "bootstrap.servers=";
     for (const struct broker *b = source->brokers; b < source->brokers + source->brokers_n; b++) {
@@ -163,7 +163,7 @@ static void ask(struct user *u, enum klink_action action)
     q->name = SLICE_LIT("link");
     q->action = l->action = (int8_t)(action + (checks ? KLINK_DRY_RUN : 0));
     q->accepted = l->digest;
-    q->client = connects ? client_of(u->cluster->pair->source, &u->mem) : SLICE_NULL;
+    q->client = connects ? pair_client_of(u->cluster->pair->source, &u->mem) : SLICE_NULL;
     q->from = connects ? SLICE_LIT("the other cluster") : SLICE_NULL;
     q->topics = creates ? SLICE_LIT("steady|scratch") : SLICE_NULL;
     q->groups = creates ? SLICE_LIT(PAIR_GROUP) : SLICE_NULL;

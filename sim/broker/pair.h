@@ -79,6 +79,7 @@ void pair_next_round(struct pair *pair);
 bool pair_is_done(struct pair *pair, struct buf *why); // with this stage, if both clusters are
 void pair_look(struct pair *pair);
 void pair_strike(struct pair *pair, int64_t for_ns); // cuts the paths between the clusters
+struct slice pair_client_of(const struct cluster *source, struct arena *mem); // of a link
 
 // mirrors.c. The first two take a batch that either cluster commits.
 void mirrors_on_offsets(struct cluster *c, const struct kbatch *b);

@@ -41,6 +41,7 @@ void cluster_draw_settings(struct cluster *c)
         c->feature_plan = FEATURES_STAY;
         c->suspicion_ms = 2000;
     }
+    c->flushes |= w->opt.commands;
 }
 
 static void put_roles(struct buf *text, const struct cluster *c, const struct broker *b)
@@ -110,6 +111,11 @@ static void put_cluster(struct buf *text, const struct cluster *c)
     buf_fmt(text, "log.segment.delete.delay.ms=%d\n", (int)(c->w->opt.seed % 3) * 1500);
     if (c->pair) {
         buf_fmt(text, "link.sync.interval.ms=1000\n");
+    }
+    if (c->w->opt.commands) {
+        buf_fmt(text,
+                "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+                "super.users=User:ANONYMOUS\nauto.create.topics.enable=false\n");
     }
     if (c->w->opt.healing) {
         healing_put_settings(c, text);

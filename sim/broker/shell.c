@@ -23,7 +23,11 @@ enum { TIMEOUT_MS = 4000, VERIFY_MS = 120000, ROUNDS_MAX = 3 };
 static enum err start(struct host *h)
 {
     struct cluster *c = h->cluster;
-    struct shell *s = h->process = c->shell;
+    struct shell *s = c->shell;
+    while (s->host != h) {
+        s = s->older;
+    }
+    h->process = s;
     struct env_target to[BROKERS_MAX];
     struct arena mem = {0};
     size_t n = 0;
@@ -80,13 +84,12 @@ void shell_init(struct shell *s, struct cluster *c)
 {
     static const struct program program = {
         .start = start, .step = step, .turn = turn, .drop = drop};
-    *s = (struct shell){.cluster = c, .host = cluster_add_host(c, &program)};
+    *s = (struct shell){.cluster = c, .host = cluster_add_host(c, &program), .older = c->shell};
     s->host->boot++; // cancels the first boot
     c->shell = s;
 }
 
-// Begins the first or the next task of a command.
-static struct ktask *begin(struct shell *s, struct ktask *t)
+struct ktask *shell_begin(struct shell *s, struct ktask *t)
 {
     if (!host_runs(s->host)) {
         host_boot(s->host);
@@ -97,7 +100,7 @@ static struct ktask *begin(struct shell *s, struct ktask *t)
     return t;
 }
 
-static struct kfailure await(struct shell *s, const struct ktask *t)
+struct kfailure shell_await(struct shell *s, const struct ktask *t)
 {
     while (!t->is_done && world_step(s->host->w)) {
     }
@@ -107,7 +110,7 @@ static struct kfailure await(struct shell *s, const struct ktask *t)
 static struct kfailure await_outcomes(struct shell *s, const struct ktask *t,
                                       const struct kmanage_outcomes *o)
 {
-    struct kfailure f = await(s, t);
+    struct kfailure f = shell_await(s, t);
     for (int32_t i = 0; !f.code && i < o->n; i++) {
         f = o->v[i].failure;
     }
@@ -163,9 +166,9 @@ struct status shell_status(struct shell *s)
 {
     struct kmanage_cluster op = {0};
     struct status status = {.least_replicas = s->cluster->replicas};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     kmanage_cluster_begin(&op);
-    struct kfailure f = await(s, &op.task);
+    struct kfailure f = shell_await(s, &op.task);
     if (!f.code) {
         take_status(&status, &op, s->cluster->brokers_n);
     }
@@ -189,7 +192,7 @@ int16_t shell_create(struct shell *s, int topic)
                                       .partitions =
                                           topic == KEYED ? KEYED_PARTITIONS : STEADY_PARTITIONS,
                                       .settings = settings};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     op.settings_n = topic_settings(s->cluster, topic, &op.task.mem, v);
     for (int32_t i = 0; i < op.settings_n; i++) {
         settings[i] = (struct kmanage_edit){v[i].name, v[i].value, KMANAGE_SET};
@@ -202,7 +205,7 @@ int16_t shell_delete(struct shell *s, int topic)
 {
     struct slice name = slice_str(topic_names[topic]);
     struct kmanage_topic_change op = {.names = &name, .names_n = 1};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     ledger_on_deletion(&s->cluster->ledger, topic_names[topic]);
     kmanage_delete_topics_begin(&op);
     return end(s, &op.task, "topic delete", await_outcomes(s, &op.task, &op.outcomes));
@@ -211,7 +214,7 @@ int16_t shell_delete(struct shell *s, int topic)
 int16_t shell_elect_unclean(struct shell *s)
 {
     struct kmanage_election op = {.is_unclean = true};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     kmanage_election_begin(&op);
     return end(s, &op.task, "topic elect --unclean", await_outcomes(s, &op.task, &op.outcomes));
 }
@@ -222,7 +225,7 @@ int16_t shell_set(struct shell *s, const char *topic, const char *key, const cha
     struct kmanage_edit edit = {slice_str(key), slice_str(value), KMANAGE_SET};
     struct kmanage_alter_configs op = {
         .kind = KMANAGE_CONFIG_TOPIC, .names = &name, .names_n = 1, .edits = &edit, .edits_n = 1};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     kmanage_alter_configs_begin(&op);
     return end(s, &op.task, "topic alter", await_outcomes(s, &op.task, &op.outcomes));
 }
@@ -245,23 +248,23 @@ static void dismiss_listed(struct ktask *t, const struct kcall *list, int topic)
 int16_t shell_dismiss(struct shell *s, int topic)
 {
     struct ktask t = {0};
-    begin(s, &t);
+    shell_begin(s, &t);
     struct kcalls *lists =
         ktask_send_to_all(&t, KAPI_list_folders, KTASK_NEW(&t, list_folders_request));
-    struct kfailure f = await(s, &t);
+    struct kfailure f = shell_await(s, &t);
     for (int32_t i = 0; !f.code && i < lists->n; i++) {
         dismiss_listed(&t, lists->v[i], topic);
     }
     host_turn_soon(s->host);
-    return end(s, &t, "adopt --dismiss", await(s, &t));
+    return end(s, &t, "adopt --dismiss", shell_await(s, &t));
 }
 
 int16_t shell_find_loss(struct shell *s, struct ledger_partition p)
 {
     struct ktask t = {0};
     struct list_losses_request q = {.topic = slice_str(p.topic)};
-    struct kcalls *lists = ktask_send_to_all(begin(s, &t), KAPI_list_losses, &q);
-    struct kfailure f = await(s, &t);
+    struct kcalls *lists = ktask_send_to_all(shell_begin(s, &t), KAPI_list_losses, &q);
+    struct kfailure f = shell_await(s, &t);
     bool is_listed = false;
     for (int32_t i = 0; !f.code && i < lists->n; i++) {
         const struct list_losses_response *a = lists->v[i]->response;
@@ -281,8 +284,8 @@ int16_t shell_acknowledge_losses(struct shell *s)
 {
     struct ktask t = {0};
     struct list_losses_request all = {0};
-    struct kcalls *lists = ktask_send_to_all(begin(s, &t), KAPI_list_losses, &all);
-    struct kfailure f = await(s, &t);
+    struct kcalls *lists = ktask_send_to_all(shell_begin(s, &t), KAPI_list_losses, &all);
+    struct kfailure f = shell_await(s, &t);
     for (int32_t i = 0; !f.code && i < lists->n; i++) {
         const struct list_losses_response *a = lists->v[i]->response;
         if (a && a->losses_n) {
@@ -292,7 +295,7 @@ int16_t shell_acknowledge_losses(struct shell *s)
         }
     }
     host_turn_soon(s->host);
-    return end(s, &t, "loss acknowledge", await(s, &t));
+    return end(s, &t, "loss acknowledge", shell_await(s, &t));
 }
 
 int16_t shell_find_diverged(struct shell *s, struct ledger_partition p)
@@ -300,9 +303,9 @@ int16_t shell_find_diverged(struct shell *s, struct ledger_partition p)
     struct ktask t = {0};
     struct verify_tier_request q = {.topic = slice_str(p.topic), .partition = p.index};
     struct kcall *call =
-        ktask_send(begin(s, &t), kto_leader(q.topic, p.index), KAPI_verify_tier, &q);
+        ktask_send(shell_begin(s, &t), kto_leader(q.topic, p.index), KAPI_verify_tier, &q);
     call->timeout_ms = VERIFY_MS;
-    struct kfailure f = await(s, &t);
+    struct kfailure f = shell_await(s, &t);
     const struct verify_tier_response *r = call->response;
     f = f.code || r ? f : call->failure;
     if (!f.code && (!r || !r->diverged_n)) {
@@ -321,10 +324,10 @@ int16_t shell_start_group(struct shell *s, int topic, struct started_group *grou
                                .targets = &all,
                                .targets_n = 1,
                                .execute = true};
-    begin(s, &op.task);
+    shell_begin(s, &op.task);
     int64_t asked_ns = s->host->w->now_ns;
     kmanage_reset_begin(&op);
-    struct kfailure f = await(s, &op.task);
+    struct kfailure f = shell_await(s, &op.task);
     for (int32_t i = 0; !f.code && i < op.changes_n; i++) {
         f = op.changes[i].at.failure;
         if (!f.code) {
@@ -351,8 +354,8 @@ static struct kfailure write_batch(struct shell *s, struct kwriter *w, struct kt
                                .value = slice_of(value, sizeof(value))};
     struct kfailure f = {0};
     for (kwriter_put(w, &r, 0); !f.code && w->queued;) {
-        kwriter_send(w, begin(s, t));
-        f = await(s, t);
+        kwriter_send(w, shell_begin(s, t));
+        f = shell_await(s, t);
         f = f.code ? f : w->failure;
     }
     if (!f.code) {
@@ -369,8 +372,8 @@ int16_t shell_write(struct shell *s, int topic, int32_t partition)
 {
     struct kwriter w = {.topic = slice_str(topic_names[topic]), .patience_ms = TIMEOUT_MS};
     struct ktask t = {0};
-    kwriter_open(&w, begin(s, &t));
-    struct kfailure f = await(s, &t);
+    kwriter_open(&w, shell_begin(s, &t));
+    struct kfailure f = shell_await(s, &t);
     int32_t rounds = 1 + (int32_t)world_below(s->host->w, ROUNDS_MAX);
     for (int32_t i = 0; !f.code && i < rounds * w.layout.partitions; i++) {
         f = write_batch(s, &w, &t, partition < 0 ? i % w.layout.partitions : partition);
@@ -382,14 +385,14 @@ int16_t shell_write(struct shell *s, int topic, int32_t partition)
 
 // ---- reading
 
-static int16_t read_to_end(struct shell *s, struct kreader *r)
+int16_t shell_read_to_end(struct shell *s, struct kreader *r)
 {
     struct ktask t = {0};
-    kreader_open(r, begin(s, &t));
-    struct kfailure f = await(s, &t);
+    kreader_open(r, shell_begin(s, &t));
+    struct kfailure f = shell_await(s, &t);
     while (!f.code && !kreader_is_at_end(r)) {
-        kreader_poll(r, begin(s, &t));
-        f = await(s, &t);
+        kreader_poll(r, shell_begin(s, &t));
+        f = shell_await(s, &t);
     }
     return end(s, &t, arena_fmt(r->mem, "read %.*s", SLICE_ARG(r->topic)), f);
 }
@@ -411,7 +414,7 @@ int16_t shell_read(struct shell *s, int topic, int32_t partition, size_t *oldest
                         .on_record = note_oldest,
                         .owner = oldest_batch};
     *oldest_batch = SIZE_MAX;
-    int16_t code = read_to_end(s, &r);
+    int16_t code = shell_read_to_end(s, &r);
     arena_fini(&mem);
     return code;
 }
@@ -443,7 +446,7 @@ int16_t shell_audit(struct shell *s, struct ledger_reading *reading)
                         .on_record = note_served,
                         .owner = &a};
     ledger_begin_reading(a.ledger, reading);
-    int16_t code = read_to_end(s, &r);
+    int16_t code = shell_read_to_end(s, &r);
     if (!code) {
         reading->start = r.v->start;
         reading->end = r.v->end;
@@ -458,9 +461,9 @@ static struct kfailure fetch_offset(struct shell *s, struct ktask *t, struct led
         .name = o->topic, .partition_indexes = &o->partition, .partition_indexes_n = 1};
     struct offset_fetch_request q = {.group_id = o->group, .topics = &topic, .topics_n = 1};
     struct kcall *call =
-        ktask_send(begin(s, t), kto_coordinator(KTO_GROUP, o->group), KAPI_offset_fetch, &q);
+        ktask_send(shell_begin(s, t), kto_coordinator(KTO_GROUP, o->group), KAPI_offset_fetch, &q);
     call->version_max = 7; // later ones have a list of groups
-    struct kfailure f = await(s, t);
+    struct kfailure f = shell_await(s, t);
     const struct offset_fetch_response *a = call->response;
     if (f.code || !a) {
         return f.code ? f : call->failure;
@@ -513,8 +516,8 @@ static const void *call(struct restoring *r, struct kto to, int16_t key, const v
     if (r->failure.code) {
         return NULL;
     }
-    struct kcall *c = ktask_send(begin(r->shell, &r->task), to, key, request);
-    r->failure = await(r->shell, &r->task);
+    struct kcall *c = ktask_send(shell_begin(r->shell, &r->task), to, key, request);
+    r->failure = shell_await(r->shell, &r->task);
     r->failure = r->failure.code ? r->failure : c->failure;
     return r->failure.code ? NULL : c->response;
 }
@@ -678,12 +681,12 @@ int16_t shell_undelete(struct shell *s, int topic, struct kmsg_uuid id)
     struct kundeletion plan = {.mem = &r.mem, .answers = answers, .members = members};
     struct list_trash_request q = {.topic_id = id};
     const struct kcall *calls[BROKERS_MAX];
-    begin(s, &lists);
+    shell_begin(s, &lists);
     for (; plan.members_n < s->cluster->brokers_n; plan.members_n++) {
         members[plan.members_n] = plan.members_n;
         calls[plan.members_n] = ktask_send(&lists, kto_node(plan.members_n), KAPI_list_trash, &q);
     }
-    r.failure = await(s, &lists);
+    r.failure = shell_await(s, &lists);
     for (; !r.failure.code && plan.answers_n < plan.members_n; plan.answers_n++) {
         const struct kcall *c = calls[plan.answers_n];
         answers[plan.answers_n] = (struct kundeletion_answer){plan.answers_n, c->response};

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/auth/auth.h"
+#include "broker/operate/manage/read.h"
 #include "broker/outbound/peer/pool.h"
 #include "sim/broker/cluster.h"
 
@@ -13,6 +14,7 @@ enum { SHELL_TEXT_MAX = 2048, LAYOUT_MAX = 32 };
 struct shell {
     struct cluster *cluster;
     struct host *host;
+    struct shell *older;        // of the same cluster
     char error[SHELL_TEXT_MAX]; // of the last command that has failed
 
     // The process.
@@ -54,6 +56,11 @@ struct started_group {
 
 void shell_init(struct shell *s, struct cluster *c);
 struct status shell_status(struct shell *s);
+
+// For commands of the caller. The first begins the first or the next task of one, and returns it.
+struct ktask *shell_begin(struct shell *s, struct ktask *t);
+struct kfailure shell_await(struct shell *s, const struct ktask *t);
+int16_t shell_read_to_end(struct shell *s, struct kreader *r);
 
 // These return an error code of Kafka. The ledger gets what the cluster acknowledges. The
 // partition -1 stands for all.
