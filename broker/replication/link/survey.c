@@ -98,6 +98,21 @@ static void check_topic(struct search *x, const struct metadata_response_topic *
     }
 }
 
+static void check_length(struct search *x, struct klink_selection s,
+                         const struct metadata_response_topic *theirs)
+{
+    struct arena *mem = &x->job.task.mem;
+    bool fits = klink_own_name(&s.names, theirs->name, mem).p;
+    s.names.prefix = SLICE_LIT("");
+    if (!fits && klink_wanted_topic(&s, theirs, mem).p) {
+        const char *text =
+            arena_fmt(mem, "%.*s is not mirrored, because its name is too long for the prefix",
+                      SLICE_ARG(theirs->name));
+        klink_trouble(&x->job, "%s", text);
+        klink_loss(&x->job, klink_loss_of(KLINK_LOSS_TOPIC, theirs->name), "%s", text);
+    }
+}
+
 struct klink_job *klink_find_unmirrored(struct klink_job *parent,
                                         const struct metadata_response *listed,
                                         const struct klink_conf *conf)
@@ -113,6 +128,8 @@ struct klink_job *klink_find_unmirrored(struct klink_job *parent,
         if (name.p) {
             seen[seen_n++] = listed->topics[i].name;
             check_topic(x, &listed->topics[i], name);
+        } else if (conf->prefix.n) {
+            check_length(x, s, &listed->topics[i]);
         }
     }
     qsort(seen, seen_n, sizeof(*seen), klinks_compare);

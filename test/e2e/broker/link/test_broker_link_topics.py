@@ -175,6 +175,14 @@ def test_a_prefix_and_an_exclusion(source, target, name):
     link.remove()
 
 
+def test_a_name_that_is_too_long_for_the_prefix_is_missed(source, target, name):
+    source.topic(name.ljust(249, "x"))
+    link = Link(target, name).create(source, f"{name}.*", prefix="east.")
+    link.wait(lambda: "too long for the prefix" in str(link.describe()["troubles"]), "a trouble")
+    assert "too long for the prefix" in link.refusal(PROMOTE)
+    link.remove()
+
+
 @pytest.mark.parametrize("east, west", [("", ""), ("east.", "west.")], ids=["plain", "prefixes"])
 def test_one_pattern_in_both_directions(sites, east, west):
     a, b = sites(ONE, ONE)
