@@ -14,7 +14,7 @@ struct definition {
     struct alter_link_request q; // with the defaults, and with what a reversal inherits
     struct slice source_prefix;  // to store, or null
     bool has_new_login;
-    struct kcall *listing, *acls, *links;
+    struct kcall *listing, *acls, *links, *configs;
     struct kcalls *brokers;
     const struct metadata_response *source;
     struct kconfig taken_acls; // keys
@@ -295,6 +295,10 @@ static void on_tried(struct ktask *t)
     }
     struct klink_conf conf = planned_conf(x);
     check_topics(x, &conf);
+    if (d->configs && d->configs->failure.code == KERR_UNSUPPORTED_VERSION) {
+        klink_trouble(&x->job, "the source shows no settings of topics, so the mirrors get no "
+                               "retention and no compaction except by --set");
+    }
     if (t->failure.code) {
         return;
     }
@@ -335,6 +339,11 @@ static void try_source(struct ktask *t)
     d->listing = klink_list_topics(&x->job, true);
     if (copies_acls(x) || x->action == KLINK_REVERSE) {
         d->acls = klink_list_acls(&x->job);
+    }
+    if (x->action == KLINK_CREATE) {
+        d->configs = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_configs,
+                                KTASK_NEW(t, describe_configs_request));
+        d->configs->timeout_ms = ANSWER_MS;
     }
     if (x->action == KLINK_REVERSE) {
         struct describe_links_request *links = KTASK_NEW(t, describe_links_request);

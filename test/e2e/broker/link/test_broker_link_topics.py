@@ -126,7 +126,9 @@ def test_the_settings_of_other_products(target, name, shown):
     with MockSource() as mock:
         mock.lacks = set() if shown else {"describe_configs"}
         mock.topics[name] = Partition(settings=shown)
-        link = Link(target, name).create(mock, name, groups="")
+        link = Link(target, name)
+        made = link.ask(CREATE, topics=name, groups="", **link.fields_for(mock))
+        assert ("shows no settings" in str(made["warnings"])) == (not shown)
         link.wait_state(name, COPYING)
         wait_settings(link, name, {"retention.ms": "-1", **(
             {"delete.retention.ms": FOR_EVER, "segment.ms": FOR_EVER} if shown else {})})
