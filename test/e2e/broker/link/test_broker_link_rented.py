@@ -321,6 +321,16 @@ def test_a_service_is_copied_and_left(world, service):
     assert world.front.refused == []
 
 
+def test_the_shell_reaches_serverless_under_another_name(world):
+    """Its brokers do not advertise the address for the bootstrap, so their identity is checked."""
+    world.front.imitate(world.amazon.check, rented.SERVERLESS)
+    world.source.topic("aliased").fill(2)
+    shell = kshell.Shell(world.front.address.replace("localhost", "127.0.0.1"), "-F",
+                         world.file(bearer(KEYS)), **world.variables)
+    assert len(shell.ok("consume", "aliased").splitlines()) == 2
+    assert world.front.refused == []
+
+
 # ---- trust stores
 
 def test_the_stores_of_aiven(world):
