@@ -255,6 +255,10 @@ static int check(struct switching *s)
     bool is_dry = kshell_has(k, "dry-run"), is_failover = s->request.action == KLINK_FAILOVER;
     struct alter_link_request *q = KSHELL_NEW(k, alter_link_request);
     const struct kcall *c;
+    if (s->request.action == KLINK_RESTORE && !s->has_goals) {
+        return kshell_refuse(k, "a broker has an earlier release, which cannot do this; complete "
+                                "the upgrade first");
+    }
     *q = s->request;
     q->action |= KLINK_DRY_RUN;
     int code = kshell_link_send(k, s->to, q, &c);
@@ -265,9 +269,8 @@ static int check(struct switching *s)
     bool is_unknown = !s->has_goals && r && r->error_code &&
                       slice_has_prefix(r->error_message, SLICE_LIT("the action is unknown"));
     if (is_unknown) {
-        return is_dry || s->request.action == KLINK_RESTORE
-                   ? kshell_refuse(k, "the broker has an earlier release, which cannot do this")
-                   : CLI_OK;
+        return is_dry ? kshell_refuse(k, "the broker has an earlier release, which cannot do this")
+                      : CLI_OK;
     }
     s->check = r;
     if (is_failover && !is_dry && (!r || r->error_code)) {
