@@ -31,6 +31,7 @@ pytestmark = pytest.mark.long
 PAGE = pathlib.Path(harness.REPO, "docs/operate/broker/links.md")
 RIGHTS, CREATE, WATCH = "Give the link its rights", "Create the link", "Watch it"
 SWITCH, FAIL_OVER, GO_BACK = "Switch as planned", "Fail over", "Go back"
+DRILL = "Rehearse a failover"
 REPARTITION = "counter-KSTREAM-AGGREGATE-STATE-STORE-0000000002-repartition"
 LEVELS = ("read_committed", "read_uncommitted")
 
@@ -97,7 +98,7 @@ def test_the_tests_below_know_each_block_of_the_page(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     blocks = Operator(secured(tmp_path / "old"), secured(tmp_path / "new")).blocks
     assert {title: len(some) for title, some in blocks.items() if some} == {
-        RIGHTS: 2, CREATE: 1, WATCH: 2, SWITCH: 2, FAIL_OVER: 1, GO_BACK: 2}
+        RIGHTS: 2, CREATE: 1, WATCH: 2, SWITCH: 2, FAIL_OVER: 1, DRILL: 1, GO_BACK: 2}
 
 
 # ---- from Kafka 4.4
@@ -227,6 +228,10 @@ def test_the_page_fails_over_and_returns(tmp_path, monkeypatch):
         operator.run(*operator.lines(RIGHTS), *operator.lines(CREATE))
         there.wait_copied("orders")
         there.wait_offset("billing", "orders", 1)
+        operator.run(*operator.lines(FAIL_OVER))
+        write(new, "orders", "test")
+        operator.run(*operator.lines(DRILL))
+        there.wait_copied("orders")
         there.ask(linked.PAUSE)
         old.kill()
 
