@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct klink_goal: what a command wants of a mirror. The command stores its goals in the link with
-// one write, and ends. Any broker can then derive the next step from a goal and the mirror's state,
-// so an interruption changes nothing. A goal is reached when the mirror's own state carries it on.
+// struct klink_goal: what a command wants of a mirror. The command stores its goals in the link
+// with one write. Any broker can then derive the next step from a goal and the mirror's state, so
+// an interruption changes nothing. A goal is reached when the mirror's own state carries it on.
 // Pure.
 #pragma once
 

@@ -2,8 +2,8 @@
 //
 // The checks before mirrors end. A promotion needs a source without open transactions, whose ends
 // are the same before and after these steps: a pause, the wait for the mirrors, and a last copy of
-// the groups' offsets and the ACLs. A client's rights do not suffice to stop the source's producers.
-// A failover needs nothing, and only its dry run looks at the source.
+// the groups' offsets and the ACLs. A client's rights do not suffice to stop the source's
+// producers. A failover needs nothing, and only its dry run looks at the source.
 #include "broker/replication/link/alter.h"
 #include "broker/replication/link/review.h"
 #include "broker/replication/link/survey.h"
