@@ -199,8 +199,8 @@ static void on_error(struct kcopy *c, int16_t error)
     }
 }
 
-// After the source's delete.retention.ms, compaction may have removed tombstones and markers of records that the
-// mirror has. A link that lags by so much misses them like one that pauses.
+// After the source's delete.retention.ms, compaction may have removed tombstones and markers of
+// records that the mirror has. A link that lags so much misses them like one that pauses.
 static void guard_pause(struct kcopy *c, int64_t source_end)
 {
     const struct kmirrors *all = c->source->all;

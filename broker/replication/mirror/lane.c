@@ -5,7 +5,7 @@
 // ISR sets the pace. A broker has several lanes, because a connection over a long distance carries
 // only so much.
 //
-// A source without sessions gets all partitions in each request. If they do not fit, they take turns.
+// A source without sessions gets all partitions in each request. Too many take turns.
 #include "base/mem.h"
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/mirror/parts.h"

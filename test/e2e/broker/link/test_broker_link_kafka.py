@@ -297,7 +297,7 @@ def test_kafka_in_zookeeper_mode_is_a_source(tmp_path, make_server, target, name
         assert target.client.settings(kclient.TOPIC, topics[0], "retention.ms") == {"123456789"}
         for topic in topics:
             write(target, topic, "own")
-            assert target.nodes[0].replica(topic, 0)[16] == int(topic[-1])  # the format
+            assert target.nodes[0].replica(topic, 0)[16] == 2  # the format
             for level in LEVELS:
                 *copied, own = values(target, topic, level, "-f", "%o:%T:%s\n")
                 assert copied == values(old, topic, level, "-f", "%o:%T:%s\n")

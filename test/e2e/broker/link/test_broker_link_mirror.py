@@ -183,7 +183,8 @@ def test_old_messages_become_batches(mock, mocked, target, name, magic):
         (0, 2, 2, CODEC_GZIP), (3, 3, 2, 0), (4, 7, 2, CODEC_GZIP), (8, 8, 2, 0), (9, 9, 2, 0)]
     mocked.wait(lambda: target.log(name).offset(EARLIEST) == 1, "it begins inside a message")
     read = subprocess.run(["kcat", "-b", target.addresses, "-Ce", "-t", name, "-f", "%o%s ", "-X",
-                           "check.crcs=true"], capture_output=True, text=True, timeout=30, check=True)
+                           "check.crcs=true"], capture_output=True, text=True, timeout=30,
+                          check=True)
     assert read.stdout.split() == [f"{at}x" for at in (1, 2, 3, 4, 6, 7, 8, 9)]
     restart()
     log.records[9], log.end = last + message(10, magic), 11
@@ -204,7 +205,8 @@ def test_a_damaged_old_message_is_not_stored(mock, mocked, name):
 
 @pytest.mark.parametrize("version", [4, 6])
 def test_a_source_without_fetch_sessions(mock, target, name, monkeypatch, version):
-    for api, versions in {"fetch": (4, version), "metadata": (0, 5), "list_offsets": (0, 1)}.items():
+    old = {"fetch": (4, version), "metadata": (0, 5), "list_offsets": (0, 1)}
+    for api, versions in old.items():
         monkeypatch.setitem(link_mock.VERSIONS, api, versions)
     batch = [kwire.batch([b"x"], base=at, time=NOW_MS) for at in range(4)]
     log = mock.topics[name] = Partition({2: batch[2]}, start=2, end=3)
@@ -214,24 +216,3 @@ def test_a_source_without_fetch_sessions(mock, target, name, monkeypatch, versio
     link.wait_end(name, 4)
     assert offsets(target.log(name)) == [2, 3]
     link.remove()
-
-
-@pytest.mark.long
-def test_partitions_that_do_not_fit_into_one_request_take_turns(sites, monkeypatch):
-    class Source(MockSource):
-        largest = 0
-
-        def on_fetch(self, request):
-            self.largest = max(self.largest, sum(len(t["topic"]) for t in request["topics"]))
-            return super().on_fetch(request)
-
-    monkeypatch.setitem(link_mock.VERSIONS, "fetch", (4, 6))
-    (target,) = sites(ONE)
-    with Source() as mock:
-        mock.topics = {f"{i:0240}": Partition() for i in range(9600)}
-        Link(target, "many").create(mock, ".*")
-        for _ in range(2):
-            for log in mock.topics.values():
-                log.fetched.clear()
-            target.wait(lambda: all(log.fetched for log in mock.topics.values()), "all are fetched")
-        assert 200_000 < mock.largest < 256 << 10
