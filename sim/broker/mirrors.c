@@ -295,7 +295,7 @@ static void note_refusals(struct broker *b, bool refuses)
 
 // A paused link refuses a promotion, so only the goal could complete it if its broker died now.
 static void check_goal(const struct cluster *c, const struct kmetadata *meta,
-                             const struct kmirror *is)
+                       const struct kmirror *is)
 {
     bool promotes = c->pair->promotes && c->w->opt.plant != PLANT_HASTY_PROMOTION;
     struct klink_conf conf = klink_conf_get(meta, is->link);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The operator of both sites. Half of her commands fit the state of the links, so that she gets far.
+// The operator of both sites. Half of her commands fit the state of the links, so she gets far.
 // The others are any command at any site. She may skip the dry run, decline its losses, forget to
 // stop the producers, start them too early, interrupt a command, and repeat it.
 #include <inttypes.h>
