@@ -91,8 +91,8 @@ static void check_settings(const struct place *p, int topic)
     bool is_short = s->expires[topic] || (p->is_small && topic != OWN_TOPIC);
     bool is_kept = topic == OWN_TOPIC || s->origins[topic] == p || p->is_archive;
     if (t && is_kept && !is_short && t->conf.retention_ms == SHORT_RETENTION_MS) {
-        report_fail(&s->w->report, "%s at %c has got the other site's retention", p->names[topic],
-                    p->name);
+        report_fail(&s->w->report, "a topic has got the other site's retention: %s at %c",
+                    p->names[topic], p->name);
     } else if (topic == OWN_TOPIC && place_mirror(p, topic).state) {
         report_fail(&s->w->report, "the own topic of %c has become a mirror", p->name);
     }
