@@ -5,6 +5,8 @@
 //
 // The logs must stand still. Their ends go into the goal, so a leader cuts nothing that the command
 // has not counted.
+#include <stdlib.h>
+
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/link/alter.h"
 #include "broker/replication/link/survey.h"
@@ -256,6 +258,20 @@ void kalteration_reverse(struct kalteration *x, const struct klink_conf *conf,
 
 // ---- the restoration
 
+struct restoration {
+    struct kcall *listing, *links, *acls;    // NULL: the source is not asked for that
+    const struct describe_links_link *other; // the source's link from this cluster, or NULL
+};
+
+static bool is_copied_back(const struct describe_links_link *other, struct slice at_source)
+{
+    const struct describe_links_mirror *m =
+        other ? bsearch(&at_source, other->mirrors, (size_t)other->mirrors_n, sizeof(*m),
+                        klinks_compare)
+              : NULL;
+    return m && m->state != KMIRROR_ENDING && m->state != KMIRROR_ENDED;
+}
+
 // Returns why the mirror cannot follow its source again, or NULL. `listed` is NULL if the source
 // was not asked.
 static const char *restore_topic(struct kalteration *x, struct slice name,
@@ -278,6 +294,10 @@ static const char *restore_topic(struct kalteration *x, struct slice name,
                      memcmp(&m.source_id, &theirs->topic_id, sizeof(m.source_id)) != 0))) {
         return "the source no longer has the topic that was mirrored";
     }
+    if (m.state == KMIRROR_ENDED &&
+        is_copied_back(((struct restoration *)x->state)->other, at_source)) {
+        return "the source mirrors it from this cluster; first promote it there";
+    }
     if (theirs && own->image->partitions_n > theirs->partitions_n) {
         return "it has more partitions than its source";
     }
@@ -288,18 +308,47 @@ static const char *restore_topic(struct kalteration *x, struct slice name,
     return NULL;
 }
 
+// After a reversal the source has copies of this cluster's ACLs, which may have been revoked since.
 static void commit_restoration(struct ktask *t)
 {
-    struct kcluster_setting resume = {SLICE_LIT(KLINK_PAUSED), SLICE_NULL};
-    kalteration_commit((struct kalteration *)t, (struct kconfig){&resume, 1});
+    struct kalteration *x = (struct kalteration *)t;
+    const struct restoration *r = x->state;
+    const struct describe_acls_response *acls =
+        r->other && r->acls ? klink_acls_of(t, r->acls) : NULL;
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct kconfig taken =
+        acls ? klink_take_over_acls(&x->job, &conf, r->other, acls, x->topics, x->topics_n)
+             : (struct kconfig){0};
+    struct kcluster_setting *keys = arena_alloc(&t->mem, (size_t)(taken.own_n + 1) * sizeof(*keys));
+    for (int32_t i = 0; i < taken.own_n; i++) {
+        keys[i] = taken.own[i];
+    }
+    keys[taken.own_n] = (struct kcluster_setting){SLICE_LIT(KLINK_PAUSED), SLICE_NULL};
+    kalteration_commit(x, (struct kconfig){keys, taken.own_n + 1});
+}
+
+// Apache Kafka has no links, and a link without ACLs needs no right to describe them.
+static void find_other_link(struct kalteration *x)
+{
+    struct restoration *r = x->state;
+    bool is_known = r->links && r->links->failure.code != KERR_UNSUPPORTED_VERSION;
+    const struct describe_links_response *a =
+        is_known ? ktask_response(&x->job.task, r->links) : NULL;
+    if (a && a->links_n &&
+        slice_eq_str(a->links->source_cluster_id, x->job.keeper->meta->self.cluster_id)) {
+        r->other = a->links;
+    }
 }
 
 static void restore(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    const struct metadata_response *source = x->state ? klink_topics_of(&x->job, x->state) : NULL;
+    const struct restoration *r = x->state;
+    const struct metadata_response *source =
+        r->listing ? klink_topics_of(&x->job, r->listing) : NULL;
     const struct slice *names = x->topics;
     int32_t n = x->topics_n;
+    find_other_link(x);
     if (t->failure.code) {
         return;
     }
@@ -322,7 +371,13 @@ static void restore(struct ktask *t)
 static void list_topics(struct ktask *t)
 {
     struct kalteration *x = (struct kalteration *)t;
-    x->state = klink_list_topics(&x->job, false);
+    struct restoration *r = x->state;
+    bool copies_acls = klink_conf_of(&x->job).copies_acls;
+    struct describe_links_request *q = KTASK_NEW(t, describe_links_request);
+    *q = (struct describe_links_request){.name = x->job.name, .with_acls = copies_acls};
+    r->listing = klink_list_topics(&x->job, false);
+    r->links = ktask_send(klink_at_source(&x->job, t), kto_any(), KAPI_describe_links, q);
+    r->acls = copies_acls ? klink_list_acls(&x->job) : NULL;
     ktask_then(t, restore);
 }
 
@@ -330,6 +385,7 @@ static void list_topics(struct ktask *t)
 void kalteration_restore(struct kalteration *x)
 {
     bool needs_source = false;
+    x->state = arena_zalloc(&x->job.task.mem, sizeof(struct restoration));
     for (int32_t i = 0; i < x->topics_n; i++) {
         needs_source |= klink_mirror(&x->job, x->topics[i]).state == KMIRROR_ENDED;
     }
