@@ -153,6 +153,9 @@ static void carry_out(const struct order *o, const struct alter_link_request *q,
             p->other->topics[i / SITE_PARTITIONS].partitions[i % SITE_PARTITIONS].n;
     }
     const struct alter_link_response *a = send(o, q);
+    if (o->action == KLINK_DELETE && !is_refusal(a)) {
+        rights_on_deletion(p);
+    }
     int64_t late_ns = w->now_ns + (w->phase == PHASE_STORM ? LATE_S : a ? 0 : CHECKS_S) * SIM_S;
     for (int topic = 0; topic < p->all->topics_n && !is_refusal(a); topic++) {
         struct place_topic *t = &p->topics[topic];

@@ -145,10 +145,23 @@ void rights_on_loss(struct place *p, const struct link_loss *loss)
     arena_fini(&mem);
 }
 
+void rights_on_deletion(struct place *p)
+{
+    for (int i = 0; i < p->all->grants_n; i++) {
+        p->all->grants[i].is_unlinked[place_index(p)] = true;
+    }
+}
+
+// The sites know of each other's ACLs only through their links.
+static unsigned revoked_at_source(const struct place *p, const struct grant *g)
+{
+    return g->is_unlinked[place_index(p)] ? 0 : g->revoked[place_index(p->other)];
+}
+
 void rights_on_promotion(struct place *p, int topic)
 {
     for (struct grant *g = p->all->grants; g < p->all->grants + p->all->grants_n; g++) {
-        g->revoked[place_index(p)] |= g->revoked[place_index(p->other)] & 1U << topic;
+        g->revoked[place_index(p)] |= revoked_at_source(p, g) & 1U << topic;
     }
 }
 
@@ -173,7 +186,7 @@ static unsigned find_readable(const struct place *p, const struct describe_acls_
 static bool is_due_to_leave(const struct place *p, const struct grant *g, int topic)
 {
     bool is_wide = g->pattern == KACL_PREFIXED || *g->resource == '*';
-    return place_copies(p, topic) && g->revoked[place_index(p->other)] & 1U << topic &&
+    return place_copies(p, topic) && revoked_at_source(p, g) & 1U << topic &&
            !(g->at == p && is_wide);
 }
 

@@ -80,6 +80,7 @@ struct grant {
     const char *resource;
     int8_t pattern;
     bool is_kept;        // it was acknowledged, and nobody has tried to revoke it
+    bool is_unlinked[2]; // that site's link was deleted, so a copy there is the site's own
     unsigned revoked[2]; // at each site
 };
 
@@ -136,5 +137,6 @@ void rights_grant(struct place *p);
 void rights_revoke(struct place *p);
 void rights_commit_offset(struct place *p);
 void rights_on_loss(struct place *p, const struct link_loss *loss); // that was accepted
+void rights_on_deletion(struct place *p);                           // of its link
 void rights_on_promotion(struct place *p, int topic);
 void rights_audit(struct place *p);
