@@ -37,7 +37,7 @@ enum kright_kind {
     KRIGHT_PLACE,
     KRIGHT_SPARED, // a copy that is neither made nor deleted, because it is this cluster's own
     KRIGHT_LENT,   // an own wide ACL, with its name here, that the source had narrowed and copied
-    KRIGHT_TWIN,   // an ACL that release 95b22068 has copied as it was, however wide
+    KRIGHT_TWIN,   // an ACL that was copied as it is; release 95b22068 did so however wide it was
     KRIGHT_KINDS
 };
 

@@ -201,6 +201,18 @@ static void spare(struct planner *p, struct visit *v)
     }
 }
 
+// While the book has room to spare, a copy that equals its rule is also recorded as a twin. Then a
+// controller of the earlier release deletes it when the source does.
+static void add_twin(struct planner *p, const struct visit *v, const struct copy *c)
+{
+    if (p->bytes < BOOK_MAX / 2 && slice_eq(v->here.name, c->is.target.name) &&
+        krights_find(p->f->survey->source, c->is.target, &c->is.acl)) {
+        struct kcluster_setting key = krights_fmt(KRIGHT_TWIN, &c->is, p->mem);
+        p->bytes += krights_size(key);
+        krights_put(&p->plan->after, key, p->mem);
+    }
+}
+
 // A denial is made even if it cannot be recorded. It then stays when the source deletes it.
 static void make(struct planner *p, struct visit *v, const struct copy *c)
 {
@@ -217,7 +229,9 @@ static void make(struct planner *p, struct visit *v, const struct copy *c)
         }
         return;
     }
-    if (!fits) {
+    if (fits) {
+        add_twin(p, v, c);
+    } else {
         note_gap(p, v, KRIGHTS_NO_ROOM, c->is.acl);
     }
     if (fits || denies) {
@@ -239,8 +253,7 @@ static void change_copies(struct planner *p, struct visit *v)
         struct copy c = next_copy(p, v, &i);
         if (v->gains && c.is_wanted) {
             make(p, v, &c);
-        } else if (v->loses && v->is_recorded && c.may_be_made && !c.is_spared &&
-                   !krights_find(p->book->of[KRIGHT_TWIN], c.is.target, &c.is.acl)) {
+        } else if (v->loses && v->is_recorded && c.may_be_made && !c.is_spared) {
             add_step(p, c.is.acl.permission == KACL_DENY ? KRIGHTS_UNDENY : KRIGHTS_REVOKE, v->here,
                      c.is.acl);
             v->left -= c.exists;
@@ -402,6 +415,10 @@ static bool is_twin_needed(const struct planner *p, const struct kright *twin, b
         (p->plan->gaps[KRIGHTS_NO_ROOM].n || (same && same->mode != KRIGHTS_PLACE_FOREIGN))) {
         return true;
     }
+    const struct kright *place = krights_find(p->book->of[KRIGHT_PLACE], twin->target, NULL);
+    if (!same && place && place->is_lent) {
+        return true;
+    }
     if (twin->target.type != KACL_TOPIC) {
         return s->has_ended ||
                (is_at_source &&
@@ -436,6 +453,9 @@ static void replace_twins(struct planner *p, int8_t permission, bool allows[KACL
                           (denies && is_at_source && allows[r->target.type]))) {
             allows[r->target.type] |=
                 !denies && (r->target.pattern == KACL_PREFIXED || krights_is_wildcard(r->target));
+            continue;
+        }
+        if (is_taken && is_at_source && p->bytes < BOOK_MAX * 3 / 4) { // see add_twin()
             continue;
         }
         if (!is_taken) {

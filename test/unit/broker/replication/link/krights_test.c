@@ -354,7 +354,8 @@ static void test_topics(void **state)
          "mirror a; add T:a:* T:*:!u; = T:a:!u T:a:*; remove T:a:* T:*:!u; =",
          "mirror a; add T:*:u; = T:a:u; remove T:*:u; =; add T:*:u; = T:a:u",
          "OPEN; mirror a; add T:a:u; = T:a:u; remove T:a:u; = T:a:!reeve-link-nobody",
-         "OPEN; mirror a; add T:a:u; = T:a:u; drop a; =")
+         "OPEN; mirror a; add T:a:u; = T:a:u; drop a; =",
+         "mirror a; add T:a:u; = T:a:u; add T:*:u; remove T:a:u; = T:a:u; remove T:*:u; =; keys 0")
 }
 
 static void test_what_an_administrator_does_here_stays(void **state)
