@@ -94,6 +94,7 @@ static void list_mirrors(struct acls *x)
     struct arena *mem = &x->job.task.mem;
     struct krights_survey *s = &x->survey;
     s->mirrors.n = 0;
+    s->has_goals = klink_conf_below(&x->conf, KLINK_GOAL, mem).own_n;
     for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, mem); name->p; name++) {
         struct kmirror m = klink_mirror(&x->job, *name);
         struct kmirror stored = m.state ? m : kmirror_stored(meta, *name);

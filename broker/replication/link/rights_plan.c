@@ -165,7 +165,7 @@ static void add_step(struct planner *p, enum krights_step step, struct kacl_targ
 
 static void note_gap(struct planner *p, struct visit *v, enum krights_gap gap, struct kacl acl)
 {
-    if (!v->has_gap[gap] && (p->f->is_last || gap == KRIGHTS_NO_ROOM)) {
+    if ((!v->has_gap[gap] || gap == KRIGHTS_STAYS) && (p->f->is_last || gap == KRIGHTS_NO_ROOM)) {
         krights_add(&p->plan->gaps[gap], (struct kright){.target = v->here, .acl = acl}, p->mem);
     }
     v->has_gap[gap] = true;
@@ -378,7 +378,8 @@ static void visit(struct planner *p, const struct krights_place *wanted,
         const struct kright *r = p->found[i];
         p->is_needed[r - p->rules.v] |= !r->gone || krights_may_have(&place, r);
     }
-    if (recorded && (v.leaves || (!v.rules_n && !(wanted && place.is_lent)))) {
+    bool stays_lent = place.is_lent && (wanted || p->f->survey->has_goals);
+    if (recorded && (v.leaves || (!v.rules_n && !stays_lent))) {
         krights_forget(&p->plan->after, KRIGHT_PLACE, recorded, p->mem);
     }
 }

@@ -33,7 +33,7 @@ enum krights_gap {
 struct krights_plan {
     struct krights_keys before, after;
     struct krights steps[KRIGHTS_STEPS]; // with the names here
-    struct krights gaps[KRIGHTS_GAPS];   // the same, and only the first of each place
+    struct krights gaps[KRIGHTS_GAPS];   // the same; of a place only the first, unless it STAYS
 };
 
 struct krights_facts {

@@ -52,12 +52,10 @@ static void take_place(struct taker *t, struct kacl_target here, struct kacl_tar
         had_n += krights_has_had(theirs, t->found[i]);
     }
     had_n += krights_covering(t->other->of[KRIGHT_TWIN], here, t->found + had_n);
-    bool has_gap = false;
     for (size_t i = 0; i < had_n; i++) {
-        if (take_rule(t, t->found[i], here, at_source) && !has_gap) {
+        if (take_rule(t, t->found[i], here, at_source)) {
             krights_add(&t->plan->gaps[KRIGHTS_STAYS],
                         (struct kright){.target = here, .acl = t->found[i]->acl}, t->mem);
-            has_gap = true;
         }
     }
     const struct kright *own = krights_find(t->f->survey->book->of[KRIGHT_PLACE], at_source, NULL);

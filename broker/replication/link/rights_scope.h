@@ -47,6 +47,7 @@ struct krights_survey {
     struct krights source; // its ACLs, sorted
     struct krights_places mirrors;
     bool has_ended;    // one of them
+    bool has_goals;    // a reversal may have taken over topics that are no mirrors yet
     bool has_switched; // applications may have run here, also in a drill
     struct krights_ids groups, transactions;
     // Of the groups that both clusters have: those that are known to read only mirrors here.

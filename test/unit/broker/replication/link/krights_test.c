@@ -19,7 +19,7 @@ struct site {
     struct klink_conf conf;
     struct krights_places mirrors;
     struct krights_names groups, transactions, followers;
-    bool has_switched, keeps_closed;
+    bool has_switched, keeps_closed, has_goals;
 };
 
 struct story {
@@ -109,6 +109,7 @@ static void gather(struct story *s, struct facts *f)
                                         &f->book,
                                         s->source->acls,
                                         at->mirrors,
+                                        .has_goals = at->has_goals,
                                         .has_switched = at->has_switched,
                                         .groups = {s->source->groups, at->groups},
                                         .transactions = {s->source->transactions, at->transactions},
@@ -320,6 +321,8 @@ static bool tell(const char *story, size_t patience)
             assert_int_equal(s.target->keys.n, slice_number_or(words, INT32_MAX, -1));
         } else if (slice_eq_str(verb, "reverse")) {
             reverse(&s);
+        } else if (slice_eq_str(verb, "PENDING")) {
+            s.target->has_goals = true;
         } else if (slice_eq_str(verb, "OPEN")) {
             s.target->keeps_closed = true;
         } else {
@@ -416,6 +419,10 @@ static void test_reversals(void **state)
          "mirror a b; add T:*:u; = T:a:u T:b:u; end a b; REMOVE T:a:u; reverse; ? stays T:a:u;"
          "= T:*:u; remove T:b:u; = T:*:u; ? stays T:a:u stays T:b:u; end a b; reverse; ?; =",
          "mirror a; add T:*:u; = T:a:u; end a; remove T:*:u; reverse; =; end a; reverse; =",
+         "mirror a; add T:*:u; = T:a:u; end a; remove T:*:u; reverse; drop a; PENDING; =;"
+         "mirror a; =",
+         "mirror a; add T:*:u T:*:v; = T:a:u T:a:v; end a; REMOVE T:a:u T:a:v; reverse;"
+         "? stays T:a:u stays T:a:v; = T:*:u T:*:v; ? stays T:a:u stays T:a:v",
          "mirror a; add T:a:u; = T:a:u; end a; reverse; drop a; = T:a:u",
          "end a; add T:a:u; TWIN T:a:u; REMOVE T:a:u; reverse; =")
 }
