@@ -341,6 +341,7 @@ static void compare_lent(struct planner *p, struct visit *v)
 static struct visit begin_visit(struct planner *p, const struct krights_place *wanted,
                                 const struct kright *recorded)
 {
+    must(wanted || recorded);
     struct visit v = {.place = recorded
                                    ? *recorded
                                    : (struct kright){.target = wanted->target, .cleaned = p->stamp},

@@ -4,7 +4,18 @@ clusters."""
 import kclient
 import pytest
 from kclient import ALLOW, DENY, LITERAL, PREFIXED, acl_entry
-from linked import ALTER, COPYING, DRY_RUN, ENDED, FAILOVER, ONE, PROMOTE, RESTORE, REVERSE, Link
+from linked import (
+    ALTER,
+    COPYING,
+    DRY_RUN,
+    ENDED,
+    FAILOVER,
+    ONE,
+    PROMOTE,
+    RESTORE,
+    REVERSE,
+    Link,
+)
 from logins import AUTHORIZER
 
 TYPES = {"T": 2, "G": 3, "X": 5}

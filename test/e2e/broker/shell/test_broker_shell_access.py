@@ -119,7 +119,7 @@ def test_a_string_that_is_too_long_is_never_cut(broker):
     shell, key = Shell(broker.address), "leader.replication.throttled.replicas"
     said = shell.fails(NO, "group", "describe", "g" * 32768)
     assert "is too long; Kafka's protocol allows 32767 bytes" in said and len(said) < 10000
-    assert "client.id" in shell.run("topic", "list", "-X", "client.id=" + "c" * 32768).stderr.decode()
+    assert b"client.id" in shell.run("topic", "list", "-X", "client.id=" + "c" * 32768).stderr
     shell.ok("topic", "create", "appended")
     answers = [broker.ask("incremental_alter_configs", 1, resources=[
         {"resource_type": 2, "resource_name": "appended", "configs": [
