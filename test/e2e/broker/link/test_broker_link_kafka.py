@@ -300,7 +300,9 @@ def test_kafka_in_zookeeper_mode_is_a_source(tmp_path, make_server, target, name
             assert target.nodes[0].replica(topic, 0)[16] == 2  # the format
             for level in LEVELS:
                 *copied, own = values(target, topic, level, "-f", "%o:%T:%s\n")
-                assert copied == values(old, topic, level, "-f", "%o:%T:%s\n")
+                # Format 0 has no time. librdkafka shows 0 there, and Kafka's -1 in a batch.
+                time_field = "-1" if topic.endswith("v0") else "%T"
+                assert copied == values(old, topic, level, "-f", f"%o:{time_field}:%s\n")
                 assert len(copied) >= 40
                 assert own.endswith(":own")
 
