@@ -274,7 +274,8 @@ static int name_troubles(struct kshell *k, const struct kmanage_link *l)
     }
     if (has_stopped) {
         out_note(&k->out, "`link resume` tries a stopped mirror again, `link failover` makes it "
-                          "writable, and after `topic delete` it is copied anew");
+                          "writable, and after `topic delete` it is copied anew, but only if the "
+                          "source still has it and the link selects it");
     }
     if (l->lag.skipped > 0) {
         out_note(&k->out, "the source has deleted offsets before they were copied; `link "

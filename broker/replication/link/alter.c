@@ -36,8 +36,7 @@ void kalteration_connect(struct kalteration *x, struct slice client, void (*next
     ktask_then(&x->job.task, next);
 }
 
-// A mirror that has ended is remembered after the deletion of its topic.
-static bool is_remembered(const struct kalteration *x, struct slice name)
+bool kalteration_remembers(const struct kalteration *x, struct slice name)
 {
     struct kmirror m = kmirror_stored(x->job.keeper->meta, name);
     return m.state == KMIRROR_ENDED && slice_eq(m.link, x->job.name) &&
@@ -49,7 +48,7 @@ bool kalteration_choose(struct kalteration *x)
     struct ktask *t = &x->job.task;
     for (const struct slice *name = x->job.only; name < x->job.only + x->job.only_n; name++) {
         if (!klink_mirror(&x->job, *name).state &&
-            !(x->action == KLINK_RESUME && is_remembered(x, *name))) {
+            !(x->action == KLINK_RESUME && kalteration_remembers(x, *name))) {
             ktask_fail(t, KERR_UNKNOWN_TOPIC_OR_PARTITION, "%.*s is no mirror of the link %.*s",
                        SLICE_ARG(*name), SLICE_ARG(x->job.name));
             return false;
@@ -181,7 +180,7 @@ static void resume(struct kalteration *x)
     }
     kalteration_aim_at_named(x, &retry);
     for (const struct slice *name = all; name->p; name++) {
-        bool forgets = is_remembered(x, *name) && (x->job.only_n || !open_n);
+        bool forgets = kalteration_remembers(x, *name) && (x->job.only_n || !open_n);
         if (!klink_concerns(&x->job, *name)) {
             continue;
         }

@@ -35,6 +35,8 @@ struct kalteration {
 void kalteration_connect(struct kalteration *x, struct slice client, void (*next)(struct ktask *t));
 // Fills `topics` with the mirrors that the request names. False: the job has failed.
 bool kalteration_choose(struct kalteration *x);
+// A mirror that has ended is remembered after the deletion of its topic.
+bool kalteration_remembers(const struct kalteration *x, struct slice name);
 void kalteration_obstruct(struct kalteration *x, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 void kalteration_aim(struct kalteration *x, struct slice topic, const struct klink_goal *g);

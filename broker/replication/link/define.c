@@ -188,11 +188,17 @@ static void check_unwanted(struct kalteration *x, const struct klink_selection *
     }
 }
 
+static bool has_ended(const struct kalteration *x, struct slice name)
+{
+    struct kmirror m = kmirror_stored(x->job.keeper->meta, name);
+    return m.state == KMIRROR_ENDED && slice_eq(m.link, x->job.name);
+}
+
 static void check_topics(struct kalteration *x, const struct klink_conf *conf)
 {
     struct ktask *t = &x->job.task;
     const struct metadata_response *r = ((struct definition *)x->state)->source;
-    bool lists = x->action != KLINK_REVERSE;
+    bool lists = x->action != KLINK_REVERSE, matches = false;
     struct klink_selection selection;
     klink_select(conf, &t->mem, &selection);
     x->topics = arena_alloc(&t->mem, (size_t)r->topics_n * sizeof(*x->topics));
@@ -205,6 +211,7 @@ static void check_topics(struct kalteration *x, const struct klink_conf *conf)
         if (!name.p) {
             continue;
         }
+        matches = true;
         if (lacks & (1 << KACL_READ | 1 << KACL_DESCRIBE_CONFIGS)) {
             ktask_fail(t, KERR_TOPIC_AUTHORIZATION_FAILED,
                        "no ACL at the source allows the link's user to %s the topic %.*s",
@@ -214,15 +221,50 @@ static void check_topics(struct kalteration *x, const struct klink_conf *conf)
             klink_trouble(&x->job,
                           "%.*s is not mirrored, because this cluster has a topic of that name",
                           SLICE_ARG(name));
-        } else if (lists) {
+        } else if (lists && !has_ended(x, name)) {
             x->topics[x->topics_n++] = name;
             klink_check_replicas(&x->job, conf, name, y);
         }
     }
-    if (lists && !x->topics_n && !x->job.troubles_n) {
+    if (lists && !matches && !x->job.troubles_n) {
         klink_trouble(
             &x->job,
             "the pattern matches no topic that the source allows the link's user to Describe");
+    }
+}
+
+static bool sets(const struct alter_link_request *q, const char *key)
+{
+    for (int32_t i = 0; i < q->settings_n; i++) {
+        if (slice_eq_str(q->settings[i].name, key) && q->settings[i].value.p) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// With one retention of its own, a mirror keeps the other one as it has last copied it.
+static void check_retention(struct kalteration *x, const struct klink_conf *conf)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    bool sets_ms = sets(x->q, "retention.ms");
+    const char *key = sets_ms ? KLINK_SETTING "retention.bytes" : KLINK_SETTING "retention.ms";
+    if (sets_ms == sets(x->q, "retention.bytes") || conf->is_archive || x->q->is_archive > 0 ||
+        kentity_value(conf->entity, key).p) {
+        return;
+    }
+    key += strlen(KLINK_SETTING);
+    for (const struct slice *name = klinks_list(meta, KMIRRORS_FOLDER, &x->job.task.mem); name->p;
+         name++) {
+        struct kmirror m = klink_mirror(&x->job, *name);
+        const struct ktopic *own = ktopics_get(&meta->topics, *name);
+        if (own && m.state && m.state != KMIRROR_ENDED && !m.is_own) {
+            long long limit = sets_ms ? own->conf.retention_bytes : own->conf.retention_ms;
+            if (limit >= 0) {
+                klink_trouble(&x->job, "%.*s still deletes by %s=%lld; --set %s=-1 ends that",
+                              SLICE_ARG(*name), key, limit, key);
+            }
+        }
     }
 }
 
@@ -421,6 +463,9 @@ void kalteration_define(struct kalteration *x)
     check_request(x);
     if (x->job.task.failure.code) {
         return;
+    }
+    if (x->action == KLINK_ALTER) {
+        check_retention(x, &conf);
     }
     // A link can be throttled, or become an archive, while its source is away.
     if (x->action != KLINK_ALTER || q->client.p || q->topics.p || q->copies_acls > 0) {

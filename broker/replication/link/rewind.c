@@ -9,6 +9,7 @@
 
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/link/alter.h"
+#include "broker/replication/link/selection.h"
 #include "broker/replication/link/survey.h"
 
 struct rewinding {
@@ -56,6 +57,36 @@ static void leave_out(struct kalteration *x, struct slice name, const char *verb
         arena_fmt(&x->job.task.mem, "%.*s is not %s: %s", SLICE_ARG(name), verb, why);
     klink_trouble(&x->job, "%s", text);
     klink_loss(&x->job, klink_loss_of(KLINK_LOSS_TOPIC, name), "%s", text);
+}
+
+// An excluded topic would be cut, and then neither follow nor admit producers. A cut that has begun
+// is completed.
+static bool spares(struct kalteration *x, const struct klink_selection *s, struct slice name)
+{
+    bool is_spared =
+        klink_excludes_mirror(s, name) && klink_mirror(&x->job, name).state != KMIRROR_REWINDING;
+    if (is_spared) {
+        klink_trouble(&x->job, "%.*s stays as it is, because the link excludes it",
+                      SLICE_ARG(name));
+    }
+    return is_spared;
+}
+
+// Both clusters may have made a topic of one name while nothing was copied.
+static void name_namesakes(struct kalteration *x, const struct klink_selection *s,
+                           const struct metadata_response *source)
+{
+    qsort(x->topics, (size_t)x->topics_n, sizeof(*x->topics), klinks_compare);
+    for (int32_t i = 0; source && !x->job.only_n && i < source->topics_n; i++) {
+        struct slice name = klink_wanted_topic(s, &source->topics[i], &x->job.task.mem);
+        if (name.p && ktopics_get(&x->job.keeper->meta->topics, name) &&
+            !klink_mirror(&x->job, name).state &&
+            !bsearch(&name, x->topics, (size_t)x->topics_n, sizeof(name), klinks_compare)) {
+            klink_trouble(&x->job,
+                          "%.*s is not mirrored, because this cluster has a topic of that name",
+                          SLICE_ARG(name));
+        }
+    }
 }
 
 static bool has_topics(struct kalteration *x, const char *otherwise)
@@ -231,20 +262,36 @@ static const char *reverse_topic(struct kalteration *x, struct slice name,
     return NULL;
 }
 
+static bool is_copied_anew(struct kalteration *x, const struct klink_selection *s,
+                           const struct metadata_response_topic *theirs)
+{
+    const struct kmetadata *meta = x->job.keeper->meta;
+    struct slice name = klink_wanted_topic(s, theirs, &x->job.task.mem);
+    return name.p && !ktopics_get(&meta->topics, name) && !kmirror_stored(meta, name).state;
+}
+
 void kalteration_reverse(struct kalteration *x, const struct klink_conf *conf,
                          const struct describe_links_link *other,
                          const struct metadata_response *source, void (*next)(struct ktask *t))
 {
     struct arena *mem = &x->job.task.mem;
     struct klink_listed listed = klink_sort_topics(source, mem);
+    struct klink_selection selection;
+    klink_select(conf, mem, &selection);
     new_rewinding(x, other->mirrors_n);
     for (int32_t i = 0; i < other->mirrors_n; i++) {
         const struct describe_links_mirror *m = &other->mirrors[i];
         struct slice name = klink_own_name(conf, m->topic, mem);
-        if (!name.p || !klink_concerns(&x->job, name)) {
+        if (!name.p || !klink_concerns(&x->job, name) || spares(x, &selection, name)) {
             continue;
         }
-        const char *why = reverse_topic(x, name, m, klink_find_topic(listed, m->topic));
+        const struct metadata_response_topic *theirs = klink_find_topic(listed, m->topic);
+        if (m->state == KMIRROR_ENDED && theirs && is_copied_anew(x, &selection, theirs)) {
+            klink_trouble(&x->job, "%.*s was deleted here, so a link can only copy it as a whole",
+                          SLICE_ARG(name));
+            continue;
+        }
+        const char *why = reverse_topic(x, name, m, theirs);
         if (why) {
             leave_out(x, name, "reversed", why);
         } else {
@@ -252,6 +299,7 @@ void kalteration_reverse(struct kalteration *x, const struct klink_conf *conf,
         }
     }
     if (has_topics(x, "the other cluster's link has no such mirror")) {
+        name_namesakes(x, &selection, source);
         check_cuts(x, next);
     }
 }
@@ -295,7 +343,8 @@ static const char *restore_topic(struct kalteration *x, struct slice name,
         return "the source no longer has the topic that was mirrored";
     }
     if (m.state == KMIRROR_ENDED &&
-        is_copied_back(((struct restoration *)x->state)->other, at_source)) {
+        ((theirs && theirs->mirrors_target) ||
+         is_copied_back(((struct restoration *)x->state)->other, at_source))) {
         return "the source mirrors it from this cluster; first promote it there";
     }
     if (theirs && own->image->partitions_n > theirs->partitions_n) {
@@ -306,6 +355,17 @@ static const char *restore_topic(struct kalteration *x, struct slice name,
         (struct klink_goal){
             .seen_ms = m.since_ms, .source_id = m.source_id, .is_own = m.is_own, .ends = m.ends});
     return NULL;
+}
+
+// A mirror that the drill has deleted is copied anew.
+static void forget_deleted(struct kalteration *x)
+{
+    const struct slice *name = klinks_list(x->job.keeper->meta, KMIRRORS_FOLDER, &x->job.task.mem);
+    for (; name->p && !x->job.only_n; name++) {
+        if (kalteration_remembers(x, *name)) {
+            kalteration_aim(x, *name, &(struct klink_goal){.aim = KLINK_AIM_FORGET});
+        }
+    }
 }
 
 // After a reversal the source has copies of this cluster's ACLs, which may have been revoked since.
@@ -354,8 +414,14 @@ static void restore(struct ktask *t)
     }
     struct klink_listed listed =
         source ? klink_sort_topics(source, &t->mem) : (struct klink_listed){0};
+    struct klink_conf conf = klink_conf_of(&x->job);
+    struct klink_selection selection;
+    klink_select(&conf, &t->mem, &selection);
     new_rewinding(x, n);
     for (int32_t i = 0; i < n; i++) {
+        if (spares(x, &selection, names[i])) {
+            continue;
+        }
         const char *why = restore_topic(x, names[i], source ? &listed : NULL);
         if (why) {
             leave_out(x, names[i], "restored", why);
@@ -364,6 +430,8 @@ static void restore(struct ktask *t)
         }
     }
     if (has_topics(x, "the link has no mirror")) {
+        name_namesakes(x, &selection, source);
+        forget_deleted(x);
         check_cuts(x, commit_restoration);
     }
 }

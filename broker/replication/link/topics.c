@@ -316,6 +316,13 @@ static void ask_for_configs(struct topics *x)
 
 // ---- which topics
 
+// A reversal stores the link first, and then makes its topics mirrors.
+static bool has_goal(struct topics *x, struct slice name)
+{
+    const char *key = arena_fmt(&x->job.task.mem, KLINK_GOAL "%.*s", SLICE_ARG(name));
+    return kentity_value(klink_conf_of(&x->job).entity, key).p;
+}
+
 static void add_topic(struct topics *x, const struct metadata_response_topic *theirs)
 {
     const struct kmetadata *meta = x->job.keeper->meta;
@@ -337,7 +344,7 @@ static void add_topic(struct topics *x, const struct metadata_response_topic *th
     }
     if (!own) {
         x->v[x->n++] = (struct topic){.name = name, .theirs = theirs, .is_new = true};
-    } else if (!own->image->deleting) {
+    } else if (!own->image->deleting && !has_goal(x, name)) {
         klink_trouble(&x->job,
                       "%.*s is not mirrored, because this cluster has a topic of that name",
                       SLICE_ARG(name));

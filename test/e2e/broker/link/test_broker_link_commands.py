@@ -142,6 +142,69 @@ def test_a_drill_leaves_production_alone_and_is_discarded(source, target, link, 
         assert len(linked.set_aside(target.nodes[0], name)) == drill + 1
 
 
+def test_a_restoration_does_not_cut_what_its_source_follows(source, target, link, name):
+    source.topic(name).fill(3)
+    link.wait_copied(name)
+    link.end(FAILOVER)
+    back = Link(source, name)
+    back.reverse(target)
+    write(target, name, "production")
+    assert "mirrors it from this cluster" in shell(target).fails(
+        NO, "link", "restore", name, *ACCEPT)
+    write(target, name, "goes on")
+    back.wait_copied(name)
+    back.remove()
+
+
+@pytest.mark.parametrize("verb", ["restore", "reverse"])
+def test_an_excluded_topic_is_not_cut(source, target, link, name, verb):
+    excluded = f"{name}.excluded"
+    for topic in name, excluded:
+        source.topic(topic).fill(1)
+        link.wait_copied(topic)
+    link.ask(linked.ALTER, excluded_topics=excluded)
+    link.end(FAILOVER)
+    site, more = (target, ()) if verb == "restore" else (source, ("--from", target.addresses))
+    write(site, excluded, "production")
+    done = shell(site).run("link", verb, name, *more, "--dry-run")
+    assert done.returncode == OK and b"the link excludes it" in done.stderr, done
+    assert "excludes it" in shell(site).fails(NO, "link", verb, name, excluded, *more, *ACCEPT)
+
+
+def test_a_topic_that_was_deleted_before_the_switch_is_no_loss(source, target, link, name):
+    gone = f"{name}.gone"
+    for topic in name, gone:
+        source.topic(topic).fill(1)
+        link.wait_copied(topic)
+    source.delete(gone)
+    link.end(FAILOVER)
+    assert losses(source, OK, "reverse", name, "--from", target.addresses) == []
+
+
+def test_a_restoration_copies_what_the_drill_has_deleted(source, target, link, name):
+    deleted, taken = f"{name}.deleted", f"{name}.taken"
+    for topic in name, deleted:
+        source.topic(topic).fill(1)
+        link.wait_copied(topic)
+    link.end(FAILOVER)
+    target.delete(deleted)
+    for site in source, target:
+        site.topic(taken)
+    (warning,) = link.ask(linked.RESTORE)["warnings"]
+    assert f"{taken} is not mirrored" in str(warning)
+    link.wait_end(deleted, 1)
+
+
+def test_an_alteration_tells_what_it_leaves(source, target, link, name):
+    source.topic(name, {"retention.bytes": 5000000}).fill(1)
+    link.wait_copied(name)
+    done = shell(target).run("link", "alter", name, "--set", "retention.ms=-1")
+    assert b"still deletes by retention.bytes=5000000" in done.stderr
+    link.end(FAILOVER)
+    altered = link.ask(linked.ALTER, topics=name)
+    assert (altered["topics"], altered["warnings"]) == ([], [])
+
+
 def test_a_prefix_goes_there_and_back(sites):
     a, b = sites(ONE, ONE)
     for site in a, b:
