@@ -195,8 +195,9 @@ static void give(const struct order *o)
             lossy = accept(o, a);
         }
     }
-    if (stops && !o->is_careful && world_chance(w, 1, 3)) { // at about the end of the checks
-        writing->quiet_to_ns = w->now_ns + KALTERATION_STILL_MS * SIM_MS + faults_up_to(w, 30);
+    if (stops && !o->is_careful && world_chance(w, 1, 2)) { // at about the end of the checks
+        writing->quiet_to_ns =
+            w->now_ns + (KALTERATION_STILL_MS + 20) * SIM_MS + faults_up_to(w, 40);
     }
     do {
         carry_out(o, q, lossy);
