@@ -154,7 +154,7 @@ static void carry_out(const struct order *o, const struct alter_link_request *q,
     }
     const struct alter_link_response *a = send(o, q);
     if (o->action == KLINK_DELETE && !is_refusal(a)) {
-        rights_on_deletion(p);
+        rights_on_deletion(p->all);
     }
     int64_t late_ns = w->now_ns + (w->phase == PHASE_STORM ? LATE_S : a ? 0 : CHECKS_S) * SIM_S;
     for (int topic = 0; topic < p->all->topics_n && !is_refusal(a); topic++) {

@@ -5,7 +5,8 @@
 // - A right stays where it was granted, until somebody revokes it.
 // - It opens no topic of the other site that has never been a mirror.
 // - A right that was revoked where its topic admits producers does not return there, and leaves
-//   the mirror that copies that topic or is promoted. An accepted loss may name it.
+//   the mirror that copies that topic or is promoted. An accepted loss may name it. After the
+//   deletion of a link, each site takes its copies for its own ACLs.
 // - An offset stays where a client has committed it, until that topic is cut back.
 #include <inttypes.h>
 #include <stdio.h>
@@ -145,23 +146,17 @@ void rights_on_loss(struct place *p, const struct link_loss *loss)
     arena_fini(&mem);
 }
 
-void rights_on_deletion(struct place *p)
+void rights_on_deletion(struct sites *s)
 {
-    for (int i = 0; i < p->all->grants_n; i++) {
-        p->all->grants[i].is_unlinked[place_index(p)] = true;
+    for (int i = 0; i < s->grants_n; i++) {
+        s->grants[i].is_unlinked = true;
     }
-}
-
-// The sites know of each other's ACLs only through their links.
-static unsigned revoked_at_source(const struct place *p, const struct grant *g)
-{
-    return g->is_unlinked[place_index(p)] ? 0 : g->revoked[place_index(p->other)];
 }
 
 void rights_on_promotion(struct place *p, int topic)
 {
     for (struct grant *g = p->all->grants; g < p->all->grants + p->all->grants_n; g++) {
-        g->revoked[place_index(p)] |= revoked_at_source(p, g) & 1U << topic;
+        g->revoked[place_index(p)] |= g->revoked[place_index(p->other)] & 1U << topic;
     }
 }
 
@@ -186,7 +181,7 @@ static unsigned find_readable(const struct place *p, const struct describe_acls_
 static bool is_due_to_leave(const struct place *p, const struct grant *g, int topic)
 {
     bool is_wide = g->pattern == KACL_PREFIXED || *g->resource == '*';
-    return place_copies(p, topic) && revoked_at_source(p, g) & 1U << topic &&
+    return place_copies(p, topic) && g->revoked[place_index(p->other)] & 1U << topic &&
            !(g->at == p && is_wide);
 }
 
@@ -199,6 +194,9 @@ static const char *judge(const struct place *p, const struct grant *g, int topic
     }
     if (g->at != p && origin == p && !p->topics[topic].is_rewound) {
         return "only the other site has granted that, and the topic has never been a mirror";
+    }
+    if (g->is_unlinked) {
+        return NULL;
     }
     if (g->revoked[place_index(p)] & 1U << topic) {
         return "the right was revoked";

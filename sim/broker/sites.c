@@ -319,8 +319,8 @@ static void init_place(struct sites *s, int index, struct cluster *c)
     p->name = (char)c->ledger.site;
     p->has_prefix = index && world_chance(s->w, 1, 4);
     p->names = p->has_prefix ? prefixed_names : plain_names;
-    p->is_small = world_chance(s->w, index ? 4 : 1, 8);
-    p->is_archive = !p->is_small && world_chance(s->w, 1, 2);
+    p->is_small = world_chance(s->w, index ? 5 : 1, 8);
+    p->is_archive = !p->is_small && world_chance(s->w, index ? 4 : 1, 6);
     report_line(&s->w->report, "%c is %s", p->name,
                 p->is_small     ? "small"
                 : p->is_archive ? "an archive"

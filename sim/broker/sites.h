@@ -80,7 +80,7 @@ struct grant {
     const char *resource;
     int8_t pattern;
     bool is_kept;        // it was acknowledged, and nobody has tried to revoke it
-    bool is_unlinked[2]; // that site's link was deleted, so a copy there is the site's own
+    bool is_unlinked;    // a link was deleted, and has forgotten which ACLs are copies
     unsigned revoked[2]; // at each site
 };
 
@@ -137,6 +137,6 @@ void rights_grant(struct place *p);
 void rights_revoke(struct place *p);
 void rights_commit_offset(struct place *p);
 void rights_on_loss(struct place *p, const struct link_loss *loss); // that was accepted
-void rights_on_deletion(struct place *p);                           // of its link
+void rights_on_deletion(struct sites *s);                           // of a link
 void rights_on_promotion(struct place *p, int topic);
 void rights_audit(struct place *p);
