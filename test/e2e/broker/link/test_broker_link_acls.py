@@ -101,7 +101,7 @@ def test_no_revocation_is_lost_on_the_way_there_and_back(sites):
     remove(second, "T:t:after T:t:late")
     add(second, "T:t:new")
     wait_acls(back, "T:t:kept T:t:new T:*:wide T:*:late")
-    assert lost_acls(back.send(PROMOTE + DRY_RUN)) == ["t"]
+    assert lost_acls(back.send(PROMOTE + DRY_RUN)) == ["t", "t"]  # wide and late
     back.accept(PROMOTE)
     back.wait_state("t", ENDED)
 
