@@ -370,7 +370,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The source of the link {{ $labels.link }} has deleted records before they were copied"
-          description: "`reeve kafka link status LINK` counts the skipped offsets. Tell the owners of those topics, and raise the retention at the source or the link's `--rate`."
+          description: "`reeve kafka link status LINK` counts the skipped offsets. Tell the owners of those topics, raise the retention at the source or the link's `--rate`, and run `reeve kafka link acknowledge LINK`."
       - alert: ReeveMirrorBesideKafka
         expr: |
           max by (job) (reeve_broker_finding{kind=~"mirror_beside_kafka"}) > 0
