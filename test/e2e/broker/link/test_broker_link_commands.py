@@ -6,6 +6,7 @@ import threading
 import time
 
 import kshell
+import kwire
 import linked
 import pytest
 from kshell import NO, OK
@@ -235,7 +236,7 @@ def test_a_failover_is_all_or_nothing_when_its_broker_is_killed(sites):
     victim, other = b.nodes[0], b.nodes[1]
 
     def send():
-        with contextlib.suppress(OSError, EOFError, AssertionError):
+        with contextlib.suppress(OSError, kwire.Closed):
             link.send(FAILOVER)
 
     (thread := threading.Thread(target=send)).start()

@@ -306,7 +306,8 @@ def test_a_leader_that_has_missed_a_reversal_refuses_producers(sites, make_serve
         return error != "NOT_LEADER_OR_FOLLOWER" and error
 
     (target,), service, port = sites(ONE), make_server({"tickTime": 6000}), harness.free_port()
-    patient = {"zookeeper.session.timeout.ms": 120000, "broker.session.timeout.ms": 120000}
+    patient = {"zookeeper.session.timeout.ms": 120000, "broker.session.timeout.ms": 120000,
+               "broker.suspicion.timeout.ms": 0}  # the reversal's checks take some seconds
     with (contextlib.closing(Relay([(0, 1, "service", port, service.port)])) as relay,
           Site(tmp_path / "old", ["broker"] * 2, patient, mode=ZOOKEEPER, service=service) as old):
         first, late = old.nodes
