@@ -2,15 +2,13 @@
 #include "broker/storage/tier/plan.h"
 
 // A leader that was cut inside a segment in the bucket cannot copy the part before the cut again.
-// So that part counts once a whole segment continues it.
+// So such parts count once a whole segment continues them.
 int64_t ktier_copied_end(const struct ktier_replica *r)
 {
     int64_t end = ktier_list_copied_end(r->list, r->epochs, r->local_start, r->high_watermark);
-    for (int64_t cut, next; ktier_list_find(r->list, r->epochs, end, &cut); end = next) {
-        next = ktier_list_copied_end(r->list, r->epochs, cut, r->high_watermark);
-        if (next == cut) {
-            break;
-        }
+    for (int64_t at = end, cut; ktier_list_find(r->list, r->epochs, at, &cut);) {
+        at = ktier_list_copied_end(r->list, r->epochs, cut, r->high_watermark);
+        end = at > cut ? at : end;
     }
     return end;
 }

@@ -106,6 +106,11 @@ static void test_segments_of_a_lost_history_do_not_count(void **state)
     assert_int_equal(reach, 15);
     assert_null(ktier_list_find(&r.list, &r.epochs, 15, &reach));
     assert_null(ktier_list_find(&r.list, &r.epochs, 25, &reach));
+    add(&r, 15, 25, 2, KTIER_COPIED);
+    plog_epochs_assign(&r.epochs, 3, 18); // a second drill
+    assert_int_equal(ktier_copied_end(&r.replica), 10);
+    add(&r, 18, 28, 3, KTIER_COPIED);
+    assert_int_equal(ktier_copied_end(&r.replica), 28);
     end(&r);
 }
 
