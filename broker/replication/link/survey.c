@@ -156,14 +156,25 @@ struct klink_job *klink_find_unmirrored(struct klink_job *parent,
 
 // ---- the starts of the mirrors
 
+// Kafka Streams deletes the records of such a topic as soon as it has processed them.
+static bool is_transient(struct slice name)
+{
+    const struct slice suffix = SLICE_LIT("-repartition");
+    return name.n > suffix.n && slice_eq(slice_skip(name, name.n - suffix.n), suffix);
+}
+
 static void note_skips(struct klink_job *j, const struct ktopic *own)
 {
+    struct slice name = own->image->name;
     for (int32_t i = 0; i < own->image->partitions_n; i++) {
         struct kmirror_skip skip = kmirror_skip(j->keeper->meta, own, i);
-        if (skip.count) {
-            klink_loss(j, klink_loss_in(KLINK_LOSS_GAP, own->image->name, i, skip.count),
+        if (skip.count && is_transient(name)) {
+            klink_trouble(j, "the source has deleted records of %.*s before they were copied",
+                          SLICE_ARG(name));
+        } else if (skip.count) {
+            klink_loss(j, klink_loss_in(KLINK_LOSS_GAP, name, i, skip.count),
                        "the source has deleted %lld offsets of %.*s-%d before they were copied",
-                       (long long)skip.count, SLICE_ARG(own->image->name), i);
+                       (long long)skip.count, SLICE_ARG(name), i);
         }
     }
 }

@@ -81,6 +81,20 @@ def test_a_deleted_source_is_no_loss_but_an_excluded_one_is(source, target, link
     assert link.end(PROMOTE, gone) == {gone: [1]}
 
 
+def test_skipped_records_are_a_loss_unless_streams_has_deleted_them(source, target, link, name):
+    logs = [source.topic(topic).fill(1) for topic in (name, f"{name}-repartition")]
+    for log in logs:
+        link.wait_copied(log.topic)
+    link.ask(PAUSE)
+    for log in logs:
+        log.fill(4).delete_records(4)
+    link.ask(linked.RESUME)
+    for log in logs:
+        link.wait_end(log.topic, 5)
+    assert losses(target, NO, "promote", name) == [("gap", name, 3)]
+    assert f"topic {name}\n" in shell(target).ok("link", "acknowledge", name)
+
+
 def test_an_acceptance_covers_only_the_list_that_was_shown(source, target, link, name):
     source.topic(name).fill(10)
     link.wait_copied(name)
