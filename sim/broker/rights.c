@@ -213,6 +213,7 @@ static void audit_acls(struct place *p)
         place_call(p, kto_controller(), KAPI_describe_acls, &q, CALL_MS);
     if (!a || a->error_code) {
         report_fail(&s->w->report, "%c does not list its ACLs", p->name);
+        return;
     }
     for (int i = 0; i < s->grants_n && !s->w->report.failed; i++) {
         char user[PRINCIPAL_MAX];
