@@ -3,7 +3,7 @@
 // The part of /metrics that is about links. Only a cluster with a link has it. No label names a
 // topic, so the limit of links bounds the samples.
 #include "base/hash.h"
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 #include "broker/server/metrics_page.h"
 
 enum { MIRROR_COST = 2 * KMETRICS_SAMPLE_COST }; // of reading its state from the metadata

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 
 #include "broker/metadata/links.h"
-#include "broker/replication/link/goal.h"
+#include "broker/replication/link_rules/goal.h"
 #include "broker/server/parts.h"
 #include "broker/storage/log/filler.h"
 #include "sim/broker/pair.h"

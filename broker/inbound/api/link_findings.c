@@ -5,7 +5,7 @@
 #include "broker/inbound/api/findings.h"
 #include "broker/metadata/links.h"
 #include "broker/replication/link/keeper.h"
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 // A trouble lasts when its partition is behind by the shorter of these times.
 enum { LASTING_MS = 30000, LASTING_SYNCS = 6 };

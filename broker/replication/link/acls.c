@@ -7,7 +7,7 @@
 // A command and the active controller may do that at the same time. So each write expects the
 // serial number that the book had before the source was asked, or that of the previous write.
 #include "broker/replication/link/job.h"
-#include "broker/replication/link/rights_plan.h"
+#include "broker/replication/link_rules/rights_plan.h"
 
 #define EVERYONE "allow.everyone.if.no.acl.found"
 

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 enum {
     ATTEMPTS = 5,

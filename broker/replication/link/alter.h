@@ -5,8 +5,8 @@
 // frame, and the short actions.
 #pragma once
 
-#include "broker/replication/link/goal.h"
 #include "broker/replication/link/job.h"
+#include "broker/replication/link_rules/goal.h"
 
 enum { KALTERATION_STILL_MS = 2000 }; // a log that does not grow for so long has no producers
 

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "broker/replication/link/job.h"
-#include "broker/replication/link/position.h"
+#include "broker/replication/link_rules/position.h"
 
 // ---- groups.c
 

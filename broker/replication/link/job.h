@@ -5,9 +5,9 @@
 #pragma once
 
 #include "broker/replication/link/keeper.h"
-#include "broker/replication/link/losses.h"
-#include "broker/replication/link/selection.h"
 #include "broker/replication/link/snapshot.h"
+#include "broker/replication/link_rules/losses.h"
+#include "broker/replication/link_rules/selection.h"
 
 #define KLINK_RESUMED "resumed" // the value of KLINK_PAUSED if all mirrors had ended by then
 #define KLINK_NOT_COPIED                                                                        \

@@ -5,8 +5,8 @@
 // the groups' offsets and the ACLs. A client's rights do not suffice to stop the source's
 // producers. A failover needs nothing, and only its dry run looks at the source.
 #include "broker/replication/link/alter.h"
-#include "broker/replication/link/review.h"
 #include "broker/replication/link/survey.h"
+#include "broker/replication/link_rules/review.h"
 
 enum {
     POLL_MS = 100,

@@ -5,8 +5,8 @@
 // replaces, so they cannot harm each other.
 #include <stdlib.h>
 
-#include "broker/replication/link/goal.h"
 #include "broker/replication/link/job.h"
+#include "broker/replication/link_rules/goal.h"
 
 enum { PASSES_MAX = 20, CONFLICT_MS = 50 };
 

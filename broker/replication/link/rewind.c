@@ -9,8 +9,8 @@
 
 #include "broker/replication/fetch/fetch_session.h"
 #include "broker/replication/link/alter.h"
-#include "broker/replication/link/selection.h"
 #include "broker/replication/link/survey.h"
+#include "broker/replication/link_rules/selection.h"
 
 struct rewinding {
     struct klink_partitions partitions;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/replication/link/creation.h"
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 // ---- partitions
 

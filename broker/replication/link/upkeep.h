@@ -6,8 +6,8 @@
 #pragma once
 
 #include "broker/replication/link/job.h"
-#include "broker/replication/link/review.h"
-#include "broker/replication/link/settings.h"
+#include "broker/replication/link_rules/review.h"
+#include "broker/replication/link_rules/settings.h"
 
 void klink_keep_up(struct klink_job *parent);
 // Returns a key that the topic's link would set back after this change, or NULL.

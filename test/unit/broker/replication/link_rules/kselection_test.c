@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/replication/link/selection.h"
+#include "broker/replication/link_rules/selection.h"
 
 static struct klink_selection select_by(const char *topics, const char *excluded,
                                         const char *prefix, const char *source_prefix,

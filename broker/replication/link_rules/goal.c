@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/goal.h"
+#include "broker/replication/link_rules/goal.h"
 
 #include "base/hex.h"
 #include "broker/config/setting_table.h"
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 // ---- text: "end 0", or "follow SEEN_MS ID SOURCE_ID own|copy ENDS LIMITS"
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 // A letter is one round. The source has the (s)ame id, (a)nother one or (n)o id, has (d)eleted or
 // (h)idden the topic, or was not asked (-). In e and E the topic is excluded, and E has not asked.

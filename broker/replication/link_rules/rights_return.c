@@ -3,7 +3,7 @@
 // The ACLs that a reversal takes over. The names at the source in the other cluster's book are the
 // names here. An ACL for exactly one place becomes the link's. A wider one also serves resources
 // that are not the link's, so it is only noted as lent.
-#include "broker/replication/link/rights_plan.h"
+#include "broker/replication/link_rules/rights_plan.h"
 
 enum { FIRST_STAMP = 1 };
 

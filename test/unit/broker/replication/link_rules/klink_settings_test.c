@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/slice_text.h"
-#include "broker/replication/link/settings.h"
+#include "broker/replication/link_rules/settings.h"
 
 enum { NEW = 1, ARCHIVE = 2, OWN = 4, COMPACTED = 8 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/selection.h"
+#include "broker/replication/link_rules/selection.h"
 
 #include "broker/base/text.h"
 #include "broker/storage/tier/record.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/replication/link/goal.h"
+#include "broker/replication/link_rules/goal.h"
 
 enum { SEEN_MS = 100, LATER_MS = 101 };
 enum place { OURS, OURS_LATER, OF_ANOTHER_LINK, OF_AN_EARLIER_TOPIC, WITHOUT_TOPIC };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/position.h"
+#include "broker/replication/link_rules/position.h"
 
 // The smaller of the two that are known.
 static int64_t at_most(int64_t offset, int64_t limit)

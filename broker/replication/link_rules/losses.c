@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/losses.h"
+#include "broker/replication/link_rules/losses.h"
 
 #include <stdlib.h>
 

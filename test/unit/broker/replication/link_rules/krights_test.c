@@ -11,7 +11,7 @@
 
 #include "base/slice_text.h"
 #include "broker/metadata/entities.h"
-#include "broker/replication/link/rights_plan.h"
+#include "broker/replication/link_rules/rights_plan.h"
 
 struct site {
     struct krights acls;

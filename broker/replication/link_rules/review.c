@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/review.h"
+#include "broker/replication/link_rules/review.h"
 
 #include <stdlib.h>
 

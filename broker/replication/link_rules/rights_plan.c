@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/rights_plan.h"
+#include "broker/replication/link_rules/rights_plan.h"
 
 #include <stdlib.h>
 

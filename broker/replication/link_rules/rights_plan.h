@@ -7,7 +7,7 @@
 // does it allow what neither the old nor the new ACLs allow.
 #pragma once
 
-#include "broker/replication/link/rights_scope.h"
+#include "broker/replication/link_rules/rights_scope.h"
 
 // A denial for nobody keeps a resource closed that would be open without any ACL.
 #define KRIGHTS_NOBODY "User:reeve-link-nobody"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/settings.h"
+#include "broker/replication/link_rules/settings.h"
 
 #define POLICY     SLICE_LIT("cleanup.policy")
 #define TOMBSTONES SLICE_LIT("delete.retention.ms")

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "broker/replication/link/rights.h"
+#include "broker/replication/link_rules/rights.h"
 
 #include <stdlib.h>
 

@@ -7,8 +7,8 @@
 // names, so a prefix is a place, too, as long as this cluster has nothing of its own below it.
 #pragma once
 
-#include "broker/replication/link/rights.h"
-#include "broker/replication/link/selection.h"
+#include "broker/replication/link_rules/rights.h"
+#include "broker/replication/link_rules/selection.h"
 
 enum krights_mode {
     KRIGHTS_PLACE_FOLLOWS,

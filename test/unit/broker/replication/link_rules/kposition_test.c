@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "broker/replication/link/position.h"
+#include "broker/replication/link_rules/position.h"
 
 #define NONE   (-1)
 #define PLAIN  KORIGIN_UNMARKED
