@@ -327,7 +327,7 @@ static void on_hurried_survey(struct ktask *t)
         return;
     }
     klink_loss(&x->job, klink_loss_of(KLINK_LOSS_UNKNOWN, SLICE_NULL),
-               "the source may have later records and offsets, but cannot be asked: %s", f->text);
+               "the mirrors cannot be compared with the source, which may have more: %s", f->text);
     const struct klink_losses *known = kkeeper_losses(x->job.keeper, x->job.name);
     for (int32_t i = 0; known && !p->survey->search && i < known->n; i++) {
         if (known->v[i].kind != KLINK_LOSS_TOPIC || !x->q->only_n) {

@@ -127,7 +127,7 @@ def test_a_failover_reports_what_the_link_has_last_known(sites):
     a.kill()
     done = shell(b).run("link", "failover", "dr", "--yes")
     assert done.returncode == OK, done
-    assert b"topic: taken is not mirrored" in done.stderr and b"cannot be asked" in done.stderr
+    assert b"topic: taken is not mirrored" in done.stderr and b"cannot be compared" in done.stderr
     write(b, "orders", "own")
 
 
