@@ -184,6 +184,7 @@ static bool mirror_is_settled(const struct place *p, int topic, struct buf *why)
 
 static bool is_settled(struct place *p, struct buf *why)
 {
+    ktask_fini(&p->task); // the status ends the client of that task
     struct status status = shell_status(&p->shell);
     for (int32_t i = 0; i < p->cluster->brokers_n && !why->n; i++) {
         const struct broker *b = &p->cluster->brokers[i];
