@@ -19,7 +19,7 @@ COMPLETE_WAIT_S = 1  # after so long without a response, a completion is silentl
 class Shell:
     """The commands of one cluster. `options` are added to each of them."""
 
-    def __init__(self, bootstrap, *options, program=BIN, **variables):
+    def __init__(self, bootstrap, *options, program=None, **variables):
         self.program = program
         self.options = [str(option) for option in options]
         self.env = {k: v for k, v in os.environ.items()
@@ -29,7 +29,7 @@ class Shell:
                         **variables)
 
     def argv(self, args):
-        return [self.program, "kafka", *self.options,
+        return [self.program or BIN, "kafka", *self.options,
                 *(a if isinstance(a, bytes) else str(a) for a in args)]
 
     def start(self, *args, **popen):
