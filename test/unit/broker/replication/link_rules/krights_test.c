@@ -347,11 +347,11 @@ static bool tell(const char *story, size_t patience)
 
 static void test_topics(void **state)
 {
-    TELL("mirror a ab b; add T:*:u T:a~:v T:b:w T:own:x T:o~:y; = T:a:u T:a:v T:ab:u T:ab:v T:b:u "
-         "T:b:w",
+    TELL(("mirror a ab b; add T:*:u T:a~:v T:b:w T:own:x T:o~:y; = T:a:u T:a:v T:ab:u T:ab:v "
+          "T:b:u T:b:w"),
          "PREFIX e.; mirror a; add T:a~:u T:e.~:v T:e.a:w; = T:e.a:u",
-         "mirror a b; add T:*:u T:*:v; = T:a:u T:a:v T:b:u T:b:v; keys 4; remove T:*:u T:*:v; =; "
-         "keys 0",
+         ("mirror a b; add T:*:u T:*:v; = T:a:u T:a:v T:b:u T:b:v; keys 4; remove T:*:u T:*:v; =; "
+          "keys 0"),
          "mirror a; add T:*:u T:a:u; = T:a:u; remove T:*:u; = T:a:u; remove T:a:u; =",
          "mirror a; add T:*:u; = T:a:u; mirror b; = T:a:u T:b:u; drop a; = T:b:u",
          "mirror a; add T:a:* T:*:!u; = T:a:!u T:a:*; remove T:a:* T:*:!u; =",
@@ -365,8 +365,8 @@ static void test_what_an_administrator_does_here_stays(void **state)
 {
     TELL("mirror a b; ADD T:a:u; add T:*:u; = T:a:u T:b:u; remove T:*:u; = T:a:u; keys 0",
          "mirror a; ADD T:a:u; add T:a:u; = T:a:u; drop a; = T:a:u",
-         "mirror a b; add T:*:u; = T:a:u T:b:u; REMOVE T:a:u; = T:b:u; ? deleted T:a:u;"
-         "add T:a:u T:*:v; = T:a:v T:b:u T:b:v",
+         ("mirror a b; add T:*:u; = T:a:u T:b:u; REMOVE T:a:u; = T:b:u; ? deleted T:a:u;"
+          "add T:a:u T:*:v; = T:a:v T:b:u T:b:v"),
          "mirror a; add T:*:u T:*:v; = T:a:u T:a:v; REMOVE T:a:u; drop a; =; mirror a; = T:a:v",
          "group p1; add G:p~:u G:p~:v; = G:p~:u G:p~:v; REMOVE G:p~:u; GROUP p2; = G:p1:v")
 }
