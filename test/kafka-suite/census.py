@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 HARNESS = "kafka/server/QuorumTestHarness"
-ANNOTATION = rb"/Cluster(Tests?|Template);"
+ANNOTATION = rb"/test/(api|annotation)/Cluster(Tests?|Template);"
 STARTS_CLUSTER = re.compile(ANNOTATION + rb"|/KafkaClusterTestKit|/Embedded(KafkaCluster|Connect)")
 HAS_TESTS = re.compile(ANNOTATION + rb"|org/junit/jupiter/(api/Test|params/ParameterizedTest);")
 INTERFACE_OR_ABSTRACT = 0x0600
