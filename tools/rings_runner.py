@@ -37,6 +37,9 @@ class Result:
             show_end(f"--- FAILED: {self.ring}: {name}", output)
             # pytest marks the lines of the error. The logs of servers can push them out of the end.
             errors = re.findall(r"^E   +(\S.{0,300})", output, re.MULTILINE)
+            # A cmocka program names the place of a failed check, or has died in its last lines.
+            errors = errors or re.findall(r"^\[   LINE   \] --- (.*)", output, re.MULTILINE)
+            errors = errors or [line[:300] for line in output.strip().splitlines()[-3:]]
             self.failures.append("\n    ".join([f"FAILED {self.ring}: {name}", *errors[:3]]))
 
 

@@ -7,6 +7,7 @@
 //
 //   e  echo everything          b  send BIG bytes        B  like b, in three sends
 //   c  send BIG bytes, close    q  send "bye", close     p  pause reading  r  resume the paused one
+#include <errno.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <setjmp.h>
@@ -27,7 +28,7 @@
 #include "os/env_uv.h"
 #include "os/os.h"
 
-enum { BIG = 12 * 1024 * 1024, CONNS_MAX = 2000 };
+enum { BIG = 12 * 1024 * 1024, PAGE = 10000, CONNS_MAX = 2000 };
 
 struct peer_state {
     bool open, paused, closing;
@@ -279,16 +280,20 @@ static void get(int s, void *p, size_t n)
     }
 }
 
+static void get_page(int s, size_t at)
+{
+    uint8_t page[PAGE];
+    size_t n = BIG - at < PAGE ? BIG - at : PAGE;
+    get(s, page, n);
+    for (size_t i = 0; i < n; i++) {
+        PEER(page[i] == pattern(at + i));
+    }
+}
+
 static void get_big(int s)
 {
-    uint8_t page[10000];
-    for (size_t at = 0; at < BIG;) {
-        size_t n = BIG - at < sizeof(page) ? BIG - at : sizeof(page);
-        get(s, page, n);
-        for (size_t i = 0; i < n; i++) {
-            PEER(page[i] == pattern(at + i));
-        }
-        at += n;
+    for (size_t at = 0; at < BIG; at += PAGE) {
+        get_page(s, at);
     }
 }
 
@@ -379,7 +384,9 @@ static void *play_slow_reader(void *arg)
 {
     int one = dial(), other = dial();
     put(one, arg ? "B" : "b", 1);
-    sync_with(other); // a full socket does not block others
+    char first;
+    PEER(recv(one, &first, 1, MSG_PEEK) == 1); // the server has begun, and nothing is read yet
+    sync_with(other);                          // a full socket does not block others
     get_big(one);
     sync_with(one);
     close(one);
@@ -460,20 +467,21 @@ static void test_close_with_unsent(void **state)
     assert_int_equal(w.first_closed, ERR_OK);
 }
 
-// If the server closes with unread data, the peer must still get the reply before it.
+// A peer that keeps sending must still get the whole reply. Once its kernel has acknowledged all of
+// it, the server closes, and further bytes cause a reset.
 static void *play_close_with_unread(void *arg)
 {
     (void)arg;
-    enum { MORE = 200000 };
-    uint8_t *more = calloc(1, MORE);
-    more[0] = 'q';
     int s = dial();
-    put(s, more, MORE);
-    char text[3];
-    get(s, text, 3);
-    PEER(memcmp(text, "bye", 3) == 0);
-    get_end(s);
-    free(more);
+    put(s, "c", 1);
+    for (size_t at = 0; at < BIG; at += PAGE) {
+        get_page(s, at);
+        PEER(send(s, "x", 1, MSG_NOSIGNAL) == 1 || errno == EPIPE || errno == ECONNRESET);
+    }
+    char c;
+    ssize_t n = recv(s, &c, 1, 0);
+    PEER(n == 0 || (n < 0 && errno == ECONNRESET));
+    close(s);
     end_run();
     return NULL;
 }
@@ -776,6 +784,18 @@ static bool refuses(uint8_t last)
     return refused;
 }
 
+// Another process may take a port as soon as it is free, so only our own sockets can tell.
+static int count_listening_sockets(void)
+{
+    int n = 0;
+    for (int fd = 0; fd < CONNS_MAX; fd++) {
+        int listens = 0;
+        socklen_t size = sizeof(listens);
+        n += getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) == 0 && listens;
+    }
+    return n;
+}
+
 // One listener on 127.0.0.1 and ::1 only.
 static void test_listen_local(void **state)
 {
@@ -793,15 +813,16 @@ static void test_listen_local(void **state)
     assert_int_equal(w.env->ops->listen(w.env, &at, ENV_PLAIN, -1, &second, &bound), ERR_BUSY);
     run_with(play_any);
     assert_int_equal(w.accepts, 2);
+    assert_int_equal(count_listening_sockets(), 2);
     w.env->ops->unlisten(w.env, w.listener);
-    assert_true(refuses(1));
+    assert_int_equal(count_listening_sockets(), 0);
 
     // The IPv6 address is in use, so the listener must not keep the IPv4 one either.
     at = (struct net_addr){.family = 6, .ip = {[15] = 1}};
     assert_int_equal(w.env->ops->listen(w.env, &at, ENV_PLAIN, -1, &w.listener, &w.addr), ERR_OK);
     at = (struct net_addr){.family = NET_LOCAL, .port = w.addr.port};
     assert_int_equal(w.env->ops->listen(w.env, &at, ENV_PLAIN, -1, &second, &bound), ERR_BUSY);
-    assert_true(refuses(1));
+    assert_int_equal(count_listening_sockets(), 1);
 }
 
 int main(void)
