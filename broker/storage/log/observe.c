@@ -20,6 +20,7 @@ struct walk_rules {
     int64_t rot_limit;              // see plog_rot_limit()
     int64_t listed_below;           // see plog_observed
     const struct plog_holes *known;
+    bool keeps_epochs; // the log's are complete, and must not get those of deleted records
 };
 
 static void reset_segment(struct plog_segment *s)
@@ -116,7 +117,7 @@ static enum err pass_rot(struct plog *log, struct plog_pass *p, const struct wal
         p->next = to;
     } else if (e || (p->next > rot_limit && (e = check_unsynced(log, p, &d, &b)))) {
         return e;
-    } else if (b.leader_epoch == d.header.leader_epoch &&
+    } else if (!rules->keeps_epochs && b.leader_epoch == d.header.leader_epoch &&
                b.leader_epoch > plog_epochs_latest(&log->epochs)) {
         plog_epochs_assign(&log->epochs, b.leader_epoch, from);
     }
@@ -142,7 +143,9 @@ static enum err walk(struct plog *log, struct plog_segment *s, struct walk_rules
         e = plog_pass_peek(&p, &b);
         if (!e) {
             plog_segment_note(s, &b, p.walk.at, log->conf.index_interval_bytes);
-            note_epoch(log, &p, &b, rules.listed_below);
+            if (!rules.keeps_epochs) {
+                note_epoch(log, &p, &b, rules.listed_below);
+            }
             plog_pass_skip(&p, &b);
         } else if (plog_walk_is_damage(e)) {
             e = pass_rot(log, &p, &rules, found, rot);
@@ -160,7 +163,11 @@ enum err plog_reindex_active(struct plog *log)
     struct plog_segment *s = plog_active(log);
     struct plog_found_segment found = {.size = s->size};
     struct plog_holes rot = {0};
-    struct walk_rules rules = {INT64_MAX, -1, log->end, INT64_MAX, &log->holes};
+    struct walk_rules rules = {.checks_from = INT64_MAX,
+                               .known_end = -1,
+                               .rot_limit = log->end,
+                               .known = &log->holes,
+                               .keeps_epochs = true};
     enum err e = walk(log, s, rules, &found, &rot);
     for (size_t i = 0; i < rot.n; i++) {
         plog_note_hole(log, rot.v[i].from, rot.v[i].to);

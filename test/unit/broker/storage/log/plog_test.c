@@ -288,6 +288,27 @@ static void test_truncation(void **state)
     }
 }
 
+// The deleted batches are still in the segment. With one of their epochs the log would claim a
+// history that its leader does not have, and be cut below its start.
+static void test_a_cut_at_the_start_leaves_no_epoch(void **state)
+{
+    (void)state;
+    struct pkit k;
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    k.leader_epoch = 3;
+    pkit_put(&k, "a", 1);
+    k.leader_epoch = 6;
+    pkit_put(&k, "b", 1);
+    pkit_put(&k, "c", 1);
+    plog_set_high_watermark(k.log, 2);
+    assert_int_equal(plog_delete_records(k.log, 2), KERR_NONE);
+    assert_int_equal(plog_truncate_uncommitted(k.log, 2), ERR_OK);
+    assert_int_equal(plog_state(k.log).end, 2);
+    assert_int_equal(plog_state(k.log).leader_epoch, -1);
+    pkit_fini(&k);
+}
+
 static void test_deleted_records_and_retention(void **state)
 {
     (void)state;
@@ -855,6 +876,7 @@ int main(void)
         cmocka_unit_test(test_a_codec_of_the_topic),
         cmocka_unit_test(test_offsets_by_time),
         cmocka_unit_test(test_truncation),
+        cmocka_unit_test(test_a_cut_at_the_start_leaves_no_epoch),
         cmocka_unit_test(test_deleted_records_and_retention),
         cmocka_unit_test(test_leader_epochs),
         cmocka_unit_test(test_a_follower_copies),
