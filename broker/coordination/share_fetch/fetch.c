@@ -162,8 +162,8 @@ static void fetch_records(struct kshare_fetch *f)
     bool must_respond = f->must_respond || f->is_late ||
                         (f->request->min_bytes <= 0 && !f->awaits_state) ||
                         TAILQ_EMPTY(&f->session->slots);
-    bool has_enough =
-        o.listed_n && (o.bytes >= f->request->min_bytes || o.has_more || is_full(f, &o));
+    bool has_bytes = o.bytes >= f->request->min_bytes || o.bytes >= (int64_t)f->room;
+    bool has_enough = o.listed_n && (has_bytes || o.has_more || is_full(f, &o));
     if (o.has_first_reads || (!must_respond && !has_enough)) {
         wait_until(f, is_reading ? o.patience : f->deadline);
         return;

@@ -6,7 +6,7 @@
 //   examine        finds the slots with readable records (fetch_slot.c)
 //   begin_read     begins one read (read.h). The store finds the records in its cache or in the
 //                  files (store/read.c)
-//   on_read        responds if there are min_bytes (fetch_response.c), and else calls begin_wait
+//   on_read        responds if there are min_bytes or a backlog (fetch_response.c), or calls begin_wait
 //   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
 #include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"
@@ -193,28 +193,25 @@ static bool has_memory(const struct kfetch *f)
            !kbudget_responses_are_short(&f->rm->loop->budget);
 }
 
-// The bytes that count for min_bytes. The cache gives whole batches, which may never add up to it.
-static size_t available_of(const struct kwork *w)
-{
-    size_t cached = w->read.tail.n < w->read.max ? w->read.tail.n : w->read.max;
-    return w->read.n && cached > w->read.n ? cached : w->read.n;
-}
-
+// A read that has left records behind has met a limit of size or the end of a segment. Waiting adds
+// nothing to it, and would slow down a reader that has a backlog.
 static void on_read(struct kstore_task *t)
 {
     struct kfetch *f = t->owner;
     bool may_send = has_memory(f);
+    bool has_more = false;
     int64_t bytes = 0;
     f->rm->loop->budget.excess -= t->excess;
     f->rm->loop->budget.reads -= f->reserved;
     for (int32_t i = 0; i < t->work_n; i++) {
         struct kwork *w = &t->work[i];
         w->read.n = may_send ? w->read.n : 0;
-        bytes += (int64_t)available_of(w);
+        bytes += (int64_t)w->read.n;
+        has_more |= w->read.has_more;
         w->read.tail.n = w->read.tail.entry ? w->read.n : 0;
         f->must_respond |= w->error != KERR_NONE;
     }
-    if (f->must_respond || bytes >= f->min_bytes) {
+    if (f->must_respond || bytes >= f->min_bytes || (bytes && has_more)) {
         kfetch_respond(f);
         return;
     }
@@ -402,9 +399,9 @@ int16_t kfetch_begin(struct kreplicas *rm, struct kfetch *f)
     bool is_empty = TAILQ_EMPTY(&s->dirty) && TAILQ_EMPTY(&s->clean);
     f->state = KFETCH_DUE;
     f->deadline = mono_add_ms(rm->env->now, q->max_wait_ms);
-    f->min_bytes = q->min_bytes;
     f->must_respond = q->max_wait_ms <= 0 || q->min_bytes <= 0 || is_empty;
     f->room = room > limit ? (size_t)limit : room > 0 ? (size_t)room : 0;
+    f->min_bytes = f->room && q->min_bytes > (int64_t)f->room ? (int64_t)f->room : q->min_bytes;
     TAILQ_INSERT_TAIL(&rm->fetches->due, f, link);
     return KERR_NONE;
 }

@@ -335,7 +335,8 @@ enum kremote_poll kremote_read_poll(struct kremote *r, struct kremote_read *q,
 bool kremote_read_check(const struct kremote_read *q)
 {
     struct ktier_cursor c = q->place->cursor;
-    if (!ktier_span_check(&q->span, &c, q->valid_end, 1, true)) {
+    struct ktier_wish wish = {.limit = q->valid_end, .keeps_empty = q->keeps_empty};
+    if (!ktier_span_check(&q->span, &wish, &c, 1, true)) {
         note_damage(q->remote, q->segment, c.at, q->place->offset);
         return false;
     }

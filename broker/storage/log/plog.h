@@ -331,7 +331,10 @@ struct plog_seek {
     uint64_t size, from, limit_from;             // of the .log file; where to begin to walk
     int64_t from_offset;                         // the index has it for `from`; -1: not known
     uint64_t cuts;                               // of the log, when the search began
-    bool damaged; // the second step has met something that is no whole batch
+    int64_t empties;       // batches without records are expected from this offset on; -1: none
+    uint64_t empties_from; // where to begin to walk for them
+    bool has_more;         // the range will end, or has ended, below the caller's limit
+    bool damaged;          // the second step has met something that is no whole batch
 };
 
 int16_t plog_seek_begin(struct plog *log, int64_t offset, int64_t limit, struct plog_seek *s);
@@ -356,6 +359,10 @@ must_check enum err plog_range_read(const struct plog_range *r, uint8_t *p, size
 // are none. Any thread. [disk, if the pages are cold]
 must_check enum err plog_range_check(struct plog_range *r, int64_t end);
 size_t plog_sound_bytes(struct slice batches, int64_t end); // the same for a copy [memory]
+// Reads the headers of the range that this search has found, where compaction may have changed it.
+// False: a batch has no records. Otherwise a compacted range is shortened to whole batches. Any
+// thread. [disk, if the pages are cold]
+bool plog_range_trim(struct plog_range *r, const struct plog_seek *s);
 // Brings the range into the page cache, to be sent from there. Any thread. [disk]
 must_check enum err plog_range_warm(const struct plog_range *r);
 void plog_range_free(struct plog_range *r); // any thread [cache]
@@ -385,7 +392,8 @@ int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
                        struct plog_timestamp_offset *s);
 
 // The first record of a batch, from offset `from` on, that is not older than ms. False: there is
-// none, for the batch's greatest timestamp may belong to a record that is deleted. [memory]
+// none, for the batch's greatest timestamp may belong to a record that is deleted.
+// PLOG_MAX_TIMESTAMP finds the latest of those records. [memory]
 struct kbatch;
 bool plog_find_record(const struct kbatch *b, int64_t ms, int64_t from,
                       struct plog_timestamp_offset *spot);

@@ -25,6 +25,9 @@ static enum err search_index(struct plog_seek *s)
     if (!e && s->limit < INT64_MAX) {
         e = plog_index_find(&s->index, s->base, s->limit, &s->limit_from);
     }
+    if (!e && s->empties > s->offset) {
+        e = plog_index_find(&s->index, s->base, s->empties, &s->empties_from);
+    }
     return e;
 }
 
@@ -33,6 +36,20 @@ static enum err find_entry(struct plog_seek *s)
     uint64_t at;
     return s->from ? plog_index_find_behind(&s->index, s->base, s->from - 1, &s->from_offset, &at)
                    : ERR_OK;
+}
+
+// Compaction leaves batches without records. A replica that has copied them from its leader knows
+// only of those with which an epoch begins. Mirrors and truncations put their fillers there, too.
+static int64_t expect_empties(const struct plog *log, const struct plog_seek *s)
+{
+    if (s->offset < log->entry->offsets[PLOG_FIRST_DIRTY]) {
+        return s->offset;
+    }
+    int64_t start = -1;
+    for (size_t i = log->epochs.n; i && log->epochs.v[i - 1].start > s->offset; i--) {
+        start = log->epochs.v[i - 1].start;
+    }
+    return start > s->offset && start < s->end ? start - 1 : -1;
 }
 
 // The index of the active segment is in memory and changes. The index files of other segments are
@@ -54,7 +71,9 @@ static enum err begin(struct plog *log, size_t i, struct plog_seek *s)
     if (i + 1 < log->segments_n) {
         s->next_base = log->segments[i + 1].base;
     }
-    s->limit = s->limit < plog_segment_end(log, i) ? s->limit : INT64_MAX;
+    s->empties = expect_empties(log, s);
+    s->has_more = s->end < s->limit;
+    s->limit = s->limit < s->end ? s->limit : INT64_MAX;
     if (!s->indexed) {
         e = search_index(s);
         e = e ? e : find_entry(s);
@@ -92,6 +111,7 @@ static enum err narrow(struct plog_seek *s, size_t max_bytes)
     if (!e && offset >= s->offset && offset < s->limit - 1 && at < s->size) {
         s->limit = offset + 1;
         s->limit_from = at;
+        s->has_more = true;
     }
     return e;
 }
@@ -213,6 +233,7 @@ static enum err search(struct plog_seek *s, size_t max_bytes, bool first_whole,
     if (n > b.bytes.n && is_cut(s, at + n)) {
         n = b.bytes.n;
     }
+    s->has_more |= n < end - at;
     if (n >= b.bytes.n) { // else not even one batch
         *r = (struct plog_range){.file = plog_file_ref(s->file),
                                  .fd = s->file->fd,
@@ -229,6 +250,7 @@ int16_t plog_seek_end(struct plog_seek *s, size_t max_bytes, bool first_whole, s
     *r = (struct plog_range){.fd = -1};
     *next = -1;
     bool has_room = max_bytes > 0 || first_whole;
+    s->has_more |= s->file && !has_room;
     enum err e = s->file && has_room ? search(s, max_bytes, first_whole, r, next) : ERR_OK;
     if (e) {
         log_error(&s->file->env->log, "%s: reading at offset %lld failed: %s", s->file->path,
@@ -286,7 +308,7 @@ size_t plog_sound_bytes(struct slice batches, int64_t end)
     return s.sound;
 }
 
-// A cut last batch stays, because consumers ignore it and fetch.min.bytes counts it.
+// A cut last batch stays, because consumers ignore it.
 enum err plog_range_check(struct plog_range *r, int64_t end)
 {
     struct soundness s = {.end = end};
@@ -302,6 +324,30 @@ enum err plog_range_check(struct plog_range *r, int64_t end)
         r->n = s.sound;
     }
     return s.sound ? ERR_OK : ERR_CORRUPT;
+}
+
+// kafka-go gets past the removed last records of a batch only if no cut batch follows. Damage ends
+// the walk, and is left to the checks of the range and to its reader.
+bool plog_range_trim(struct plog_range *r, const struct plog_seek *s)
+{
+    enum { LARGE_BATCH = 4 * 1024, CHUNK = 64 * 1024 };
+    if (r->empty || s->empties < 0) {
+        return !r->empty;
+    }
+    struct plog_walk w;
+    struct kbatch b;
+    enum err e;
+    uint64_t from = s->empties_from > r->at ? s->empties_from : r->at;
+    plog_walk_init(&w, r->file, from, r->at + r->n, true);
+    while (!(e = plog_walk_peek(&w, false, &b)) && !kbatch_is_empty(&b)) {
+        w.chunk = b.bytes.n >= LARGE_BATCH ? KBATCH_HEADER : CHUNK;
+        plog_walk_skip(&w, &b);
+    }
+    if (e == ERR_CUT && from == r->at && w.at > from) {
+        r->n = (size_t)(w.at - from);
+    }
+    plog_walk_fini(&w);
+    return e != ERR_OK;
 }
 
 enum err plog_range_warm(const struct plog_range *r)
@@ -322,6 +368,7 @@ bool plog_range_try_free(struct plog_range *r)
 
 // ---- timestamps
 
+// With PLOG_MAX_TIMESTAMP it reads all records, and finds the first of the latest.
 static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from,
                          struct plog_timestamp_offset *spot)
 {
@@ -329,13 +376,19 @@ static enum err scan_for(const struct kbatch *b, int64_t ms, int64_t from,
     struct plog_scanned r;
     bool found = false;
     plog_scan_begin(&scan, b, KLIMIT_REQUEST_PLAIN_BYTES);
-    for (int32_t i = 0; i < b->count && !found && plog_scan_next(&scan, &r); i++) {
+    bool wants_latest = ms == PLOG_MAX_TIMESTAMP;
+    for (int32_t i = 0; i < b->count && (!found || wants_latest) && plog_scan_next(&scan, &r);
+         i++) {
         struct krecord record = {.timestamp_delta = r.timestamp_delta,
                                  .offset_delta = r.offset_delta};
-        spot->offset = krecord_offset(b, &record);
-        spot->timestamp_ms =
+        int64_t offset = krecord_offset(b, &record);
+        int64_t time =
             b->attributes & KBATCH_APPEND_TIME ? b->max_timestamp : krecord_time(b, &record);
-        found = spot->timestamp_ms >= ms && spot->offset >= from;
+        if (offset >= from && (found ? time > spot->timestamp_ms : time >= ms)) {
+            spot->offset = offset;
+            spot->timestamp_ms = time;
+            found = true;
+        }
     }
     enum err e = found ? ERR_OK : scan.in.err ? scan.in.err : ERR_NOTFOUND;
     plog_scan_fini(&scan);
@@ -426,6 +479,44 @@ static enum err extend_peaks(struct plog *log, int64_t ms, int64_t *peak)
     return ERR_OK;
 }
 
+// Raises *ms to the greatest timestamp of the records from the log's start on, in its segment.
+static enum err raise_by_first_segment(struct plog *log, size_t i, int64_t *ms)
+{
+    struct plog_segment *s = &log->segments[i];
+    struct plog_file *f;
+    enum err e = plog_segment_file(s, log->env, log->path, &f);
+    if (e) {
+        return e;
+    }
+    uint64_t at = 0;
+    struct kbatch b;
+    struct plog_walk w;
+    e = plog_segment_find(s, f, log->path, log->start, &at, &b);
+    plog_walk_init(&w, f, at, s->size, false);
+    for (; !e && !(e = plog_walk_peek(&w, w.at == at, &b)); plog_walk_skip(&w, &b)) {
+        struct plog_timestamp_offset latest = {.timestamp_ms = b.max_timestamp};
+        if (w.at == at) { // the start may lie inside of this batch
+            plog_find_record(&b, PLOG_MAX_TIMESTAMP, log->start, &latest);
+        }
+        *ms = latest.timestamp_ms > *ms && !kbatch_is_empty(&b) ? latest.timestamp_ms : *ms;
+    }
+    plog_walk_fini(&w);
+    plog_file_drop(&f);
+    return e == ERR_NOTFOUND ? ERR_OK : e;
+}
+
+// The indexes also count the records that DeleteRecords has left in the files. The peaks must be
+// complete.
+static enum err find_remaining_peak(struct plog *log, int64_t *ms)
+{
+    size_t first = plog_segment_of(log, log->start);
+    *ms = -1;
+    for (size_t i = first + 1; i < log->segments_n; i++) {
+        *ms = log->segments[i].latest.ms > *ms ? log->segments[i].latest.ms : *ms;
+    }
+    return note_failure(log, first, raise_by_first_segment(log, first, ms));
+}
+
 // A negative ms finds the record with the greatest timestamp.
 static enum err find_time(struct plog *log, int64_t ms, struct plog_timestamp_offset *spot)
 {
@@ -462,6 +553,11 @@ int16_t plog_find_time(struct plog *log, int64_t timestamp_ms, int64_t limit,
         return KERR_UNSUPPORTED_VERSION;
     }
     enum err e = find_time(log, timestamp_ms, s);
+    bool has_deleted = log->start > plog_first_base(log) && log->start < log->end;
+    if (!e && timestamp_ms == PLOG_MAX_TIMESTAMP && s->offset < 0 && has_deleted) {
+        e = find_remaining_peak(log, &timestamp_ms);
+        e = e || timestamp_ms < 0 ? e : find_time(log, timestamp_ms, s);
+    }
     if (e || s->offset >= limit) {
         *s = (struct plog_timestamp_offset){-1, -1, -1};
     }

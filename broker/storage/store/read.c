@@ -17,6 +17,11 @@
 // The kernel sends a range from its file without a look at the bytes. So step 2 first verifies a
 // consumer's range, as long as that stays within a rate. A consumer that has got a bad checksum
 // reads the same place again, and such reads may overdraw the rate.
+//
+// Consumers do not get the batches without records that compaction leaves. kafka-go panics at two
+// in a row, and librdkafka takes a response that has only such batches for one whose first record
+// did not fit. So a range that has any is copied without them. The exception is the last batch below
+// the limit, without which a consumer would never reach the end of the log.
 #include <stdatomic.h>
 
 #include "base/hash.h"
@@ -86,19 +91,34 @@ void kreads_search(struct kwork *w)
 
 // ---- step 2
 
-// Returns the offset after the batches if compaction has removed all their records, and else -1.
-static int64_t end_of_empty(struct slice in)
+// Returns the offset after the last batch, or -1 if there is none.
+static int64_t end_of(struct slice batches)
 {
     int64_t end = -1;
-    struct kbatch b;
-    while (in.n && kbatch_peek(in, &b) == ERR_OK && b.bytes.n <= in.n) {
-        if (!kbatch_is_empty(&b)) {
-            return -1;
-        }
+    for (struct kbatch b; batches.n && kbatch_next(&batches, &b) == ERR_OK;) {
         end = kbatch_last_offset(&b) + 1;
-        in = slice_skip(in, b.bytes.n);
     }
     return end;
+}
+
+// Removes the batches without records that end below the limit, and returns the bytes that are
+// left. *end is the offset after the last batch, whether that is left or not. A count of
+// zero may be damage, which the reader must meet.
+static size_t drop_empty(uint8_t *batches, size_t n, int64_t limit, int64_t *end)
+{
+    struct slice in = slice_of(batches, n);
+    size_t left = 0;
+    for (struct kbatch b; in.n && kbatch_next(&in, &b) == ERR_OK;) {
+        *end = kbatch_last_offset(&b) + 1;
+        if (kbatch_is_empty(&b) && *end < limit && kbatch_crc_is_valid(&b)) {
+            continue;
+        }
+        if (b.bytes.p != batches + left) {
+            memmove(batches + left, b.bytes.p, b.bytes.n);
+        }
+        left += b.bytes.n;
+    }
+    return left;
 }
 
 static int64_t count_messages(struct slice all, int8_t format_max)
@@ -122,11 +142,9 @@ static int16_t convert(struct kstore_task *t, struct kwork *w, size_t max)
     int64_t added =
         count_messages(buf_slice(&messages), t->format) - count_messages(batches, t->format);
     w->read.converted = added > 0 ? added : 0;
-    w->read.next = -1;
-    struct kbatch b;
-    while (!e && !messages.n && kbatch_next(&batches, &b) == ERR_OK) {
-        w->read.next = kbatch_last_offset(&b) + 1; // or the consumer fetches these markers for ever
-    }
+    int64_t end = end_of(batches);
+    w->read.next = e || messages.n ? -1 : end; // or the consumer fetches these markers for ever
+    w->read.has_more |= end_of(buf_slice(&messages)) < end;
     t->data.n = w->read.at;
     w->read.n = messages.n;
     buf_put_slice(&t->data, buf_slice(&messages));
@@ -182,8 +200,7 @@ static bool is_worth_a_check(const struct kstore_task *t, const struct kwork *w,
     return true;
 }
 
-// The search continues after batches without records, unless nothing follows them. librdkafka takes
-// a response that has only such batches for a response whose first record did not fit.
+// The search continues if the range has only batches that the reader does not get.
 static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog_range *r,
                        size_t max)
 {
@@ -202,9 +219,11 @@ static void copy_range(struct kstore_task *t, struct kwork *w, const struct plog
         note_damage(w);
         return;
     }
+    int64_t end = -1;
+    w->read.has_more |= n < r->n;
+    n = t->keeps_empty ? n : drop_empty(t->data.p + at, n, w->read.limit, &end);
     t->data.n = at + n;
-    int64_t end = t->keeps_empty ? -1 : end_of_empty(slice_of(t->data.p + at, n));
-    w->read.next = end < w->read.limit ? end : -1;
+    w->read.next = n ? -1 : end;
     take_copied(t, w, at, max);
 }
 
@@ -212,8 +231,9 @@ static void read_source(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct kread_source *s = w->read.source;
     bool first_whole = !t->has_records && !lacks_memory(t, true);
-    s->is_damaged = !lacks_memory(t, false) &&
-                    !ktier_span_check(&s->span, &s->cursor, w->read.limit, max, first_whole);
+    struct ktier_wish wish = {.limit = w->read.limit, .keeps_empty = t->keeps_empty};
+    s->is_damaged =
+        !lacks_memory(t, false) && !ktier_span_check(&s->span, &wish, &s->cursor, max, first_whole);
     size_t at = t->data.n, n = (size_t)(s->cursor.at - s->span.at);
     if (s->is_damaged) {
         w->error = KERR_UNKNOWN_SERVER_ERROR;
@@ -231,10 +251,26 @@ static void read_source(struct kstore_task *t, struct kwork *w, size_t max)
     w->read.next = -1;
 }
 
+// Leaves the range in its file, unless batches have to be taken out of it.
+static void send_range(struct kstore_task *t, struct kwork *w, struct plog_range *r, size_t max)
+{
+    if (plog_range_warm(r)) {
+        w->error = KERR_KAFKA_STORAGE_ERROR;
+    } else if (!t->keeps_empty && !plog_range_trim(r, &w->read.seek)) {
+        copy_range(t, w, r, max);
+    } else {
+        w->read.n = r->n;
+        w->read.range = *r;
+        *r = (struct plog_range){.fd = -1};
+    }
+}
+
 static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
 {
     struct plog_range r;
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
+    w->read.has_more = w->read.seek.has_more;
+    size_t found = r.n;
     // A response with aborted transactions needs the last offset, which only the batches have.
     bool is_sent = t->in_place && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n;
     if (r.n && (is_sent || t->take_range) && is_worth_a_check(t, w, &r) &&
@@ -243,13 +279,8 @@ static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
     } else if (t->take_range && r.n) {
         w->error = t->take_range(t, w, &r) ? KERR_KAFKA_STORAGE_ERROR : KERR_NONE;
     } else if (is_sent) {
-        if (plog_range_warm(&r)) {
-            w->error = KERR_KAFKA_STORAGE_ERROR;
-        } else {
-            w->read.n = r.n;
-            w->read.range = r;
-            r = (struct plog_range){.fd = -1};
-        }
+        w->read.has_more |= r.n < found;
+        send_range(t, w, &r, max);
     } else if (r.n) {
         copy_range(t, w, &r, max);
     }
@@ -266,6 +297,7 @@ static void read_partition(struct kstore_task *t, struct kwork *w)
         struct ktail_span fitting = w->read.tail;
         ktail_shorten(&fitting, max, !t->has_records);
         w->read.n = fitting.n;
+        w->read.has_more = fitting.n < w->read.tail.n;
     } else if (w->read.source) {
         read_source(t, w, max);
     } else {

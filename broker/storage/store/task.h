@@ -126,6 +126,7 @@ struct kwork {
                 *aborted; // out, with kstore_task.committed: those that may overlap the bytes
             size_t aborted_n, aborted_cap;
             int64_t converted; // out, with kstore_task.converts: records
+            bool has_more;     // out, without `source`: further batches lie below the limit
             // Only for read.c.
             struct plog_seek seek;
             int64_t next; // the offset at which the search continues
@@ -200,7 +201,7 @@ struct kstore_task {
     bool in_place;           // batches may stay in memory, and a large range in its file
     struct ktail_chunk *pin; // out: keeps those in the cache
     bool committed;          // lists the aborted transactions
-    bool keeps_empty;        // a follower needs the batches without records, too
+    bool keeps_empty;        // for a follower: all batches without records; see read.c
     bool verifies;           // damaged batches are an error; only without `in_place`
     bool converts;           // the consumer knows only message formats up to `format`
     int8_t format;

@@ -152,13 +152,13 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
     }
 }
 
-bool ktier_span_check(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit, size_t max,
-                      bool first_whole)
+bool ktier_span_check(const struct ktier_span *s, const struct ktier_wish *wish,
+                      struct ktier_cursor *c, size_t max, bool first_whole)
 {
     uint64_t from = c->at;
     struct kbatch b;
-    while (c->at < s->size && peek(s, c, &b) == ERR_OK && b.base_offset < limit &&
-           has(s, c->at, extent_of(s, c->at, &b))) {
+    while (c->at < s->size && peek(s, c, &b) == ERR_OK && b.base_offset < wish->limit &&
+           (wish->keeps_empty || !kbatch_is_empty(&b)) && has(s, c->at, extent_of(s, c->at, &b))) {
         bool is_first = c->at == from;
         if (c->at - from + b.bytes.n > max && !(is_first && first_whole)) {
             break;

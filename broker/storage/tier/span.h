@@ -56,10 +56,11 @@ struct ktier_wish {
 // Moves the cursor towards the first batch with records at or above the offset.
 enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_wish *wish,
                                 struct ktier_cursor *c, size_t *need);
-// Moves the cursor behind the sound batches that begin below `limit`, up to `max` bytes or with
-// `first_whole` at least one. False: the first is damaged.
-must_check bool ktier_span_check(const struct ktier_span *s, struct ktier_cursor *c, int64_t limit,
-                                 size_t max, bool first_whole);
+// Moves the cursor past the sound batches that begin below the limit, up to `max` bytes or with
+// `first_whole` at least one. For a consumer it stops at a batch without records, which the next
+// search passes. False: the first is damaged.
+must_check bool ktier_span_check(const struct ktier_span *s, const struct ktier_wish *wish,
+                                 struct ktier_cursor *c, size_t max, bool first_whole);
 
 // The span must have these n bytes. The piece is as many of them as lie together.
 struct slice ktier_span_piece(const struct ktier_span *s, uint64_t at, size_t n);

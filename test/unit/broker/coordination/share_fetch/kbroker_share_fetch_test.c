@@ -555,6 +555,21 @@ static void test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist(void
     assert_string_equal(fetch(&a), "[0] 0-0:1");
 }
 
+static void test_min_bytes_above_the_size_of_a_response_are_not_awaited(void **state)
+{
+    (void)state;
+    begin("", 0);
+    for (int i = 0; i < 60; i++) {
+        produce(0, 1, 20000);
+    }
+    struct member a = join("a");
+    a.max_records = 100;
+    a.min_bytes = 2 << 20;
+    send_fetch(&a, 0, 0, NO_ACK);
+    krig_turn(r);
+    assert_true(krig_has_answer(r, a.conn));
+}
+
 static void test_a_fetch_without_min_bytes_waits_only_for_the_state(void **state)
 {
     (void)state;
@@ -889,6 +904,7 @@ int main(void)
         TEST(test_waiting_members_and_partitions_take_turns),
         TEST(test_one_read_serves_many_fetches_from_the_file),
         TEST(test_a_long_wait_for_min_bytes_ends_with_the_records_that_exist),
+        TEST(test_min_bytes_above_the_size_of_a_response_are_not_awaited),
         TEST(test_a_fetch_without_min_bytes_waits_only_for_the_state),
         TEST(test_memory_for_ranges_runs_short_within_a_fetch),
         TEST(test_a_response_has_no_more_records_than_a_request_can_acknowledge),

@@ -362,6 +362,53 @@ static void test_the_power_fails_during_a_long_retention_pass(void **state)
     }
 }
 
+// Batches of two records, whose second is a millisecond later, in one segment or in several.
+static void test_the_greatest_time_is_that_of_a_remaining_record(void **state)
+{
+    (void)state;
+    const int64_t times[] = {10, 90, 30, 70, 20, 50};
+    const int64_t wanted[] = {3, 3, 3, 3, 7, 7, 7, 7, 11, 11, 11, 11, -1};
+    for (int64_t segment_bytes = 200; segment_bytes <= 2000; segment_bytes *= 10) {
+        struct pkit k;
+        pkit_init(&k, 1);
+        k.conf.segment_bytes = segment_bytes;
+        pkit_must_open(&k);
+        for (int i = 0; i < 6; i++) {
+            pkit_append(&k,
+                        &(struct pkit_batch){.tag = "a", .n = 2, .ms = times[i], .producer = -1});
+        }
+        plog_set_high_watermark(k.log, 12);
+        for (int64_t start = 0; start <= 12; start++) {
+            assert_int_equal(plog_delete_records(k.log, start), KERR_NONE);
+            assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), wanted[start]);
+        }
+        pkit_fini(&k);
+    }
+}
+
+static void test_the_greatest_time_may_be_deleted_from_a_batch(void **state)
+{
+    (void)state;
+    struct pkit k;
+    struct buf b = {0};
+    struct kbatch_builder m;
+    struct plog_appended out;
+    const int64_t times[] = {90, 10, 40, 40, 20};
+    pkit_init(&k, 1);
+    pkit_must_open(&k);
+    kbatch_begin(&m, &b, 0, times[0]);
+    for (int i = 0; i < 5; i++) {
+        kbatch_put(&m, SLICE_NULL, SLICE_LIT("a"), times[i]);
+    }
+    kbatch_end(&m);
+    plog_append(k.log, b.p, b.n, k.leader_epoch, k.now, &out);
+    plog_set_high_watermark(k.log, 5);
+    assert_int_equal(plog_delete_records(k.log, 1), KERR_NONE);
+    assert_int_equal(offset_at(&k, PLOG_MAX_TIMESTAMP), 2);
+    buf_fini(&b);
+    pkit_fini(&k);
+}
+
 static void test_searches_by_time_follow_changes(void **state)
 {
     (void)state;
@@ -508,6 +555,8 @@ int main(void)
         cmocka_unit_test(test_records_without_timestamps_age),
         cmocka_unit_test(test_stored_batches_without_a_greatest_timestamp),
         cmocka_unit_test(test_the_power_fails_during_a_long_retention_pass),
+        cmocka_unit_test(test_the_greatest_time_is_that_of_a_remaining_record),
+        cmocka_unit_test(test_the_greatest_time_may_be_deleted_from_a_batch),
         cmocka_unit_test(test_searches_by_time_follow_changes),
         cmocka_unit_test(test_a_read_never_passes_damage),
     };

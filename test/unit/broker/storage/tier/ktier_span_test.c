@@ -59,7 +59,7 @@ static enum ktier_seek fetch(const struct buf *segment, int64_t end, int64_t off
         return result;
     }
     uint64_t at = c.at;
-    if (!ktier_span_check(&s, &c, end, 1, true)) {
+    if (!ktier_span_check(&s, &wish, &c, 1, true)) {
         return KTIER_DAMAGED;
     }
     ktier_span_copy(&s, at, buf_reserve(to, c.at - at), c.at - at);
@@ -93,8 +93,33 @@ static void test_only_a_follower_gets_a_batch_without_records(void **state)
     struct ktier_cursor c = {.next = BASE, .mark = -1};
     size_t need = 0;
     assert_int_equal(ktier_span_seek(&s, &wish, &c, &need), KTIER_FOUND);
-    assert_true(ktier_span_check(&s, &c, BASE + 1, 1, true));
+    assert_true(ktier_span_check(&s, &wish, &c, 1, true));
     assert_int_equal(c.at, segment.n);
+    buf_fini(&segment);
+}
+
+static void test_a_consumers_read_ends_before_a_batch_without_records(void **state)
+{
+    (void)state;
+    struct buf segment = {0}, got = {0};
+    pkit_make(&segment, &(struct pkit_batch){.tag = "a", .n = 1, .producer = -1});
+    kbatch_assign_offset(segment.p, BASE, 0);
+    size_t size = segment.n;
+    plog_put_filler(&segment, BASE + 1, false);
+    plog_put_filler(&segment, BASE + 2, false);
+    pkit_make(&segment, &(struct pkit_batch){.tag = "a", .n = 1, .producer = -1});
+    kbatch_assign_offset(segment.p + segment.n - size, BASE + 3, 1);
+
+    struct ktier_span s = span_of(&segment, BASE + 4, 0, segment.n);
+    for (int is_follower = 0; is_follower < 2; is_follower++) {
+        struct ktier_wish wish = {.offset = BASE, .limit = BASE + 4, .keeps_empty = is_follower};
+        struct ktier_cursor c = {.next = BASE, .mark = -1};
+        assert_true(ktier_span_check(&s, &wish, &c, SIZE_MAX, true));
+        assert_int_equal(c.at, is_follower ? segment.n : size);
+    }
+    assert_int_equal(fetch(&segment, BASE + 4, BASE + 1, &got), KTIER_FOUND);
+    assert_int_equal(be64_get(got.p), BASE + 3);
+    buf_fini(&got);
     buf_fini(&segment);
 }
 
@@ -171,6 +196,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
         cmocka_unit_test(test_only_a_follower_gets_a_batch_without_records),
+        cmocka_unit_test(test_a_consumers_read_ends_before_a_batch_without_records),
         cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
         cmocka_unit_test(test_no_flipped_bit_is_served),
         cmocka_unit_test(test_a_reader_goes_on_after_any_bit_was_flipped_in_transit),
