@@ -6,7 +6,8 @@
 //   examine        finds the slots with readable records (fetch_slot.c)
 //   begin_read     begins one read (read.h). The store finds the records in its cache or in the
 //                  files (store/read.c)
-//   on_read        responds if there are min_bytes or a backlog (fetch_response.c), or calls begin_wait
+//   on_read        responds (fetch_response.c) if there are min_bytes or a backlog. Otherwise it
+//                  calls begin_wait
 //   end_wait       queues the fetch for its last read, after enough appends or after max_wait_ms
 #include "broker/replication/fetch/fetch.h"
 #include "broker/replication/replica/manager.h"

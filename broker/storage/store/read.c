@@ -20,8 +20,8 @@
 //
 // Consumers do not get the batches without records that compaction leaves. kafka-go panics at two
 // in a row, and librdkafka takes a response that has only such batches for one whose first record
-// did not fit. So a range that has any is copied without them. The exception is the last batch below
-// the limit, without which a consumer would never reach the end of the log.
+// did not fit. So a range that has any is copied without them. The exception is the last batch
+// below the limit, without which a consumer would never reach the end of the log.
 #include <stdatomic.h>
 
 #include "base/hash.h"
