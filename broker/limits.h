@@ -125,6 +125,27 @@ enum {
     KLIMIT_CONNS_MIN = 32,
 };
 
+// ---- the metrics of clients
+
+enum {
+    // Each request about metrics is compared with all subscriptions, for at most about 5 ms.
+    KLIMIT_SUBSCRIPTIONS = 1000,
+    KLIMIT_SUBSCRIPTION_STEPS = 1000000,
+    // Clients that a broker remembers, each about 200 bytes. Kafka has the same limit.
+    KLIMIT_TELEMETRY_INSTANCES = 16384,
+    // Of one push after decompression, and its points that are looked at. A consumer of Java sends
+    // seven points for each partition, each about 250 bytes.
+    KLIMIT_TELEMETRY_PLAIN_BYTES = 4 << 20,
+    KLIMIT_TELEMETRY_POINTS = 16384,
+    // Of the series of one client and of all, each about 400 bytes.
+    KLIMIT_TELEMETRY_CLIENT_BYTES = 4 << 20,
+    KLIMIT_TELEMETRY_SERIES_BYTES = 64 << 20,
+    // Attributes of one point. Clients send up to six.
+    KLIMIT_TELEMETRY_LABELS = 16,
+    // Of the name of a metric, and of the key or value of a label. The name of a topic fits.
+    KLIMIT_TELEMETRY_TEXT_BYTES = 255,
+};
+
 // ---- what outlives a request
 
 enum {

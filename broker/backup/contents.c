@@ -166,9 +166,6 @@ static bool has_setting(const struct kentity *e, const struct saved_setting *x, 
 static const char *obstacle(const struct kmetadata *meta, struct slice path,
                             const struct saved_setting *x, struct arena *mem)
 {
-    if (slice_has_prefix(path, SLICE_LIT(KCLIENT_METRICS_FOLDER))) {
-        return "only Apache Kafka uses it";
-    }
     if (!x->value.p) {
         return "it is a secret, which the backup does not have";
     }

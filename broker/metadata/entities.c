@@ -7,6 +7,7 @@
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/links.h"
 #include "broker/metadata/metadata.h"
+#include "broker/metadata/subscription.h"
 
 #define DEFAULTS "<default>" // instead of a name
 
@@ -77,9 +78,12 @@ void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct k
 {
     struct knames *table = &meta->entities.table;
     bool of_group = slice_has_prefix(n->topic->name, SLICE_LIT(KGROUP_CONFIG_FOLDER));
+    bool of_subscription = slice_has_prefix(n->topic->name, SLICE_LIT(KSUBSCRIPTION_FOLDER));
+    meta->entities.subscriptions_version += of_subscription;
     d->removed_entity = (struct kentity *)knames_get(table, n->topic->name);
     if (d->removed_entity) {
         meta->entities.groups_n -= of_group;
+        meta->entities.subscriptions_n -= of_subscription;
         meta->entities.links_n -= klinks_own_path(n->topic->name);
         knames_del(table, &d->removed_entity->name);
     }
@@ -91,6 +95,7 @@ void kentities_apply(struct kmetadata *meta, struct kcluster_update *n, struct k
     *d->entity = (struct kentity){.name.name = n->topic->name, .update = n, .image = n->topic};
     knames_put(table, &d->entity->name);
     meta->entities.groups_n += of_group;
+    meta->entities.subscriptions_n += of_subscription;
     meta->entities.links_n += klinks_own_path(n->topic->name);
     if (slice_has_prefix(n->topic->name, of_acls)) {
         read_acls(meta, d->entity);
@@ -148,6 +153,15 @@ struct slice kentity_decode(struct slice part, struct arena *a)
     }
     uint8_t *to = arena_alloc(a, part.n + 1);
     return slice_of(to, hex_unescape(to, part, false));
+}
+
+struct slice kentity_path_in(const char *folder, struct slice name, struct arena *a)
+{
+    struct slice part = kentity_encode(name.p ? name : SLICE_LIT(""), a);
+    if (slice_eq_str(part, ".") || slice_eq_str(part, "..")) { // no part of a path
+        part = slice_head(SLICE_LIT("%2E%2E"), 3 * part.n);
+    }
+    return slice_str(arena_fmt(a, "%s%.*s", folder, SLICE_ARG(part)));
 }
 
 struct slice kentity_path(const struct slice *user, const struct slice *client, struct arena *a)

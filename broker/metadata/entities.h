@@ -7,8 +7,7 @@
 #include "broker/base/names.h"
 #include "broker/base/update.h"
 
-#define KCLIENT_METRICS_FOLDER "client-metrics/" // Only Kafka's brokers use these subscriptions.
-#define KHEALING_ENTITY        "healing/state"   // See broker/operate/healer/stored.c.
+#define KHEALING_ENTITY "healing/state" // See broker/operate/healer/stored.c.
 
 struct kmetadata;
 struct kmetadata_delta;
@@ -25,6 +24,8 @@ struct kentities {
     struct knames table;
     size_t groups_n; // of the entities, so many are settings of groups
     size_t links_n;  // and so many are links or mirrors (links.h)
+    size_t subscriptions_n;
+    uint64_t subscriptions_version; // grows with each change of a subscription
 };
 
 void kentities_fini(struct kentities *es);
@@ -40,5 +41,7 @@ struct slice kentity_value(const struct kentity *e, const char *key); // null: n
 // Encodes a name as a part of a path, and back. The null name stands for the defaults.
 struct slice kentity_encode(struct slice name, struct arena *a);
 struct slice kentity_decode(struct slice part, struct arena *a);
+// The path of a group or subscription. `folder` ends with a slash.
+struct slice kentity_path_in(const char *folder, struct slice name, struct arena *a);
 // The path of a user, a client, or a client of a user. NULL: the path has no such part.
 struct slice kentity_path(const struct slice *user, const struct slice *client, struct arena *a);

@@ -119,11 +119,7 @@ static struct kgroup_config defaults_of(const struct ksettings *s)
 
 struct slice kgroup_config_path(struct slice group_id, struct arena *a)
 {
-    struct slice name = kentity_encode(group_id.p ? group_id : SLICE_LIT(""), a);
-    if (slice_eq_str(name, ".") || slice_eq_str(name, "..")) { // no part of a path
-        name = slice_head(SLICE_LIT("%2E%2E"), 3 * name.n);
-    }
-    return slice_str(arena_fmt(a, KGROUP_CONFIG_FOLDER "%.*s", SLICE_ARG(name)));
+    return kentity_path_in(KGROUP_CONFIG_FOLDER, group_id, a);
 }
 
 struct kconfig kgroup_config_stored(const struct kmetadata *meta, struct slice group_id)

@@ -101,8 +101,10 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
                                      .rounds = &b->rounds,
                                      .timeline = &b->timeline,
                                      .top = &b->top,
+                                     .telemetry = &b->telemetry,
                                      .quorum = parts->quorum};
     ktop_init(&b->top, b->env->now);
+    ktelemetry_init(&b->telemetry, &b->loop, &b->meta);
     krefusals_init(&b->handlers.refusals, b->env->seed);
     khealer_init(&b->healer, &b->replicas);
     kheartbeats_init(b);
@@ -156,6 +158,7 @@ void kbroker_free(struct kbroker **bp)
     kbroker_findings_fini(b);
     kconsole_free(&b->console);
     kheartbeats_fini(b);
+    ktelemetry_fini(&b->telemetry);
     ktop_fini(&b->top);
     khealer_fini(&b->healer);
     krefusals_fini(&b->handlers.refusals);

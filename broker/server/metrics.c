@@ -73,7 +73,7 @@ void kmetrics_open(struct kbroker *b)
         kloop_after(&b->loop, &m->start_timer, START_CHECK_MS);
         m->busy = m->unclean = kmeter_at(b->env->now);
         m->quorum = knode_meters_at(b->env->now);
-        b->store.space.measures = b->net.has_reader = true;
+        b->store.space.measures = b->net.has_reader = b->telemetry.has_reader = true;
         klag_start(&b->lag, &b->coordinators);
     }
 }

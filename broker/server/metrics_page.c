@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/server/metrics_page.h"
 
-enum { BYTES_PER_COST = 4 }; // of a section that is written at once
-
 void kmetrics_put(struct kmetrics_page *p, const char *name, double v)
 {
     prom_sample(&p->prom, name, &p->labels, v);
@@ -60,7 +58,9 @@ static const struct section {
                 {.put = kmetrics_put_links},
                 {.put_family = kmetrics_put_partitions, .families = KMETRICS_PARTITION_NAMES},
                 {.put_family = kmetrics_put_tiers, .families = KMETRICS_TIER_NAMES},
-                {.put = kmetrics_put_load}};
+                {.put = kmetrics_put_load},
+                {.put = kmetrics_put_telemetry},
+                {.put_family = kmetrics_put_clients, .families = 1}};
 enum { SECTIONS = sizeof(sections) / sizeof(*sections) };
 
 // False: the part is full.
@@ -70,7 +70,7 @@ static bool put_section(struct kbroker *b, struct kmetrics_page *p, const struct
     if (s->put) {
         size_t before = p->prom.b->n;
         s->put(b, p);
-        p->cost += (int64_t)(p->prom.b->n - before) / BYTES_PER_COST;
+        p->cost += (int64_t)(p->prom.b->n - before) / KMETRICS_BYTES_PER_COST;
     }
     for (; at->family < s->families; at->family++) {
         if (!s->put_family(b, p, at->family)) {

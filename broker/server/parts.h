@@ -12,6 +12,7 @@
 #include "broker/inbound/api/describe_traffic.h"
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/net/net.h"
+#include "broker/inbound/telemetry/telemetry.h"
 #include "broker/operate/console/console.h"
 #include "broker/operate/healer/healer.h"
 #include "broker/outbound/changes/admin.h"
@@ -57,6 +58,7 @@ struct kbroker {
     struct kparticipant participant; // in the rounds of the backup
     struct krounds rounds;
     struct ktop top;
+    struct ktelemetry telemetry;
     struct khandlers handlers;
     struct khealer healer;
     struct {

@@ -13,6 +13,7 @@
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/subscription.h"
 
 // ---- values as text
 
@@ -71,7 +72,7 @@ static struct slice path_of_resource(const struct kraft_resource *r, struct aren
     case KRAFT_OF_GROUP:
         return kgroup_config_path(r->name, a);
     case KRAFT_OF_CLIENT_METRICS:
-        return path_in("client-metrics", r->name, a);
+        return ksubscription_path(r->name, a);
     default:
         return SLICE_NULL;
     }

@@ -11,6 +11,7 @@
 #include "broker/config/tls.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
+#include "broker/metadata/subscription.h"
 #include "broker/metadata/topics.h"
 
 enum {
@@ -318,6 +319,19 @@ static void examine_group_key(struct search *x, struct slice name, struct kclust
            SLICE_ARG(name), SLICE_ARG(v.key));
 }
 
+static void examine_subscription(struct search *x, const struct kraft_resource *r)
+{
+    struct arena mem = {0};
+    struct buf why = {0};
+    struct ksubscription read;
+    if (ksubscription_read((struct kconfig){r->settings, r->settings_n}, &mem, &read, &why)) {
+        report(x, WARNING, none, "the subscription %.*s will have no effect: %.*s",
+               SLICE_ARG(r->name), SLICE_ARG(buf_slice(&why)));
+    }
+    buf_fini(&why);
+    arena_fini(&mem);
+}
+
 static void examine_resource(struct search *x, const void *entry)
 {
     const struct kraft_resource *r = entry;
@@ -332,10 +346,7 @@ static void examine_resource(struct search *x, const void *entry)
         }
     }
     if (r->type == KRAFT_OF_CLIENT_METRICS) {
-        report(x, WARNING, none,
-               "the subscription %.*s will have no effect: reeve-broker collects no metrics of "
-               "clients",
-               SLICE_ARG(r->name));
+        examine_subscription(x, r);
     }
 }
 

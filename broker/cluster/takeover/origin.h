@@ -7,7 +7,6 @@
 //   /cluster/kraft/voters     the ids of Kafka's voters, with commas; until most have joined
 //   /cluster/kraft/N          broker N had replicas or was not fenced. The znode has its epoch, if
 //                             a clean stop with that can be trusted
-//   /config/client-metrics/S  a subscription, which has no effect here; S is encoded like a user
 #pragma once
 
 #include "broker/cluster/kraft/image.h"

@@ -244,7 +244,8 @@ static void make_parent(struct changes *c)
 static bool is_unknown_to_kafka(const struct changes *c)
 {
     return kznode_below(c->path, KZ_GROUPS) || kznode_below(c->path, KZ_LINKS) ||
-           kznode_below(c->path, KZ_MIRRORS) || kznode_below(c->path, KZ_HEALING);
+           kznode_below(c->path, KZ_MIRRORS) || kznode_below(c->path, KZ_HEALING) ||
+           kznode_below(c->path, KZ_CLIENT_METRICS);
 }
 
 static void on_deleted(void *ctx, const struct reeve_result *r)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// AlterConfigs and IncrementalAlterConfigs, for topics, groups and brokers. The first replaces all
-// settings, and the second changes some. One invalid setting refuses all changes of its resource.
+// AlterConfigs and IncrementalAlterConfigs, for topics, groups, brokers and subscriptions. The
+// first replaces all settings, and the second changes some. One invalid setting refuses all changes
+// of its resource.
 //
 // Kafka's controllers check the values of all settings but those of brokers. So under them this
 // broker checks only these, sets its loggers, and forwards the rest. Kafka: ConfigAdminManager.
@@ -14,6 +15,7 @@
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/rules.h"
 #include "broker/metadata/stored_settings.h"
+#include "broker/metadata/subscription.h"
 #include "broker/metadata/tier_rules.h"
 #include "broker/outbound/changes/change.h"
 #include "broker/replication/link/upkeep.h"
@@ -271,7 +273,19 @@ static void change_broker(struct khandlers *h, struct kpending *op, struct kpend
     buf_fini(&why);
 }
 
-// ---- groups
+// ---- groups and subscriptions
+
+static bool check_name(struct kpending *op, struct kpending_item *i, struct slice name,
+                       const char *of)
+{
+    if (!name.n) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the name of a %s cannot be empty", of);
+    } else if (name.n > KLIMIT_STORED_NAME_BYTES) {
+        kpending_refuse(op, i, KERR_INVALID_REQUEST,
+                        "the name is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")");
+    }
+    return !i->error;
+}
 
 // Each change in flight may add a group.
 static bool has_room_for_group(const struct khandlers *h)
@@ -282,13 +296,7 @@ static bool has_room_for_group(const struct khandlers *h)
 static void change_group(struct khandlers *h, struct kpending *op, struct kpending_item *i,
                          const struct changes *c, bool validate_only)
 {
-    if (!c->name.n) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "the name of a group cannot be empty");
-        return;
-    }
-    if (c->name.n > KLIMIT_STORED_NAME_BYTES) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST,
-                        "the name is too long (" KLIMIT_NAME(STORED_NAME_BYTES) ")");
+    if (!check_name(op, i, c->name, "group")) {
         return;
     }
     for (int32_t k = 0; k < c->n; k++) {
@@ -307,6 +315,56 @@ static void change_group(struct khandlers *h, struct kpending *op, struct kpendi
         kpending_refuse(op, i, KERR_POLICY_VIOLATION,
                         "too many groups have settings; delete those of former groups "
                         "(" KLIMIT_NAME(CONFIGURED_GROUPS) ")");
+    } else if (validate_only || !fits) {
+        i->done = true;
+    } else {
+        send_entity_changes(op, i, c->keep ? none : stored, c->v, c->n);
+    }
+    buf_fini(&why);
+    arena_fini(&mem);
+}
+
+static bool resolve_for_subscription(struct khandlers *h, struct kpending *op,
+                                     struct kpending_item *i, struct kconfig stored,
+                                     struct kconfig_change *c)
+{
+    const struct ksetting *k = ksubscription_setting_find(c->key);
+    if (check_operation(op, i, c, k && ksetting_is_list(k)) && c->value.p &&
+        c->operation != KCONFIG_SET) {
+        c->value = kconfig_edit_list(h->meta, kconfig_own(stored, c->key), c, op->mem);
+    }
+    struct buf why = {0};
+    if (!i->error && !check_length(c, &why)) {
+        kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
+    }
+    buf_fini(&why);
+    return !i->error;
+}
+
+static void change_subscription(struct khandlers *h, struct kpending *op, struct kpending_item *i,
+                                const struct changes *c, bool validate_only)
+{
+    if (!check_name(op, i, c->name, "subscription")) {
+        return;
+    }
+    struct kconfig stored = ksubscription_stored(h->meta, c->name), none = {0};
+    for (int32_t k = 0; k < c->n; k++) {
+        if (!resolve_for_subscription(h, op, i, stored, &c->v[k])) {
+            return;
+        }
+    }
+    struct arena mem = {0};
+    struct buf why = {0};
+    struct ksubscription read;
+    struct kconfig after = kconfig_after(c->keep ? stored : none, c->v, c->n, &mem);
+    int16_t error = ksubscription_read(after, &mem, &read, &why);
+    bool fits = stored.own_n ||
+                h->meta->entities.subscriptions_n + h->admin->changes.n < KLIMIT_SUBSCRIPTIONS;
+    if (error) {
+        kpending_refuse(op, i, error, "%.*s", SLICE_ARG(buf_slice(&why)));
+    } else if (!fits && after.own_n) {
+        kpending_refuse(op, i, KERR_POLICY_VIOLATION,
+                        "there are too many subscriptions (" KLIMIT_NAME(SUBSCRIPTIONS) ")");
     } else if (validate_only || !fits) {
         i->done = true;
     } else {
@@ -361,6 +419,8 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         change_topic(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_GROUP) {
         change_group(h, op, i, c, validate_only);
+    } else if (c->type == KCONFIG_OF_CLIENT_METRICS) {
+        change_subscription(h, op, i, c, validate_only);
     } else if (c->type == KCONFIG_OF_LOGGERS && is_at_controller(h) &&
                !krequest_may_cluster(op->owner, KACL_CLUSTER_ACTION)) {
         kpending_refuse(op, i, KERR_CLUSTER_AUTHORIZATION_FAILED,
@@ -369,7 +429,7 @@ static void change_resource(struct khandlers *h, struct kpending *op, struct kpe
         kloggers_alter(h, i, c->v, c->n, validate_only);
     } else if (c->type != KCONFIG_OF_BROKER) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST,
-                        "only topics, groups and brokers can be configured");
+                        "only topics, groups, brokers and subscriptions can be configured");
     } else if (!i->name.p) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s",
                         is_at_controller(h) ? "this is no id of a node" : "this is another broker");
@@ -458,6 +518,20 @@ struct alteration {
     bool validate_only;
 };
 
+static struct slice item_name(const struct khandlers *h, const struct changes *c, struct arena *mem)
+{
+    switch (c->type) {
+    case KCONFIG_OF_BROKER:
+        return path_of(h, c->name, mem);
+    case KCONFIG_OF_GROUP:
+        return kgroup_config_path(c->name, mem);
+    case KCONFIG_OF_CLIENT_METRICS:
+        return ksubscription_path(c->name, mem);
+    default:
+        return c->name;
+    }
+}
+
 static void change_resources(void *alteration)
 {
     const struct alteration *a = alteration;
@@ -468,10 +542,7 @@ static void change_resources(void *alteration)
     op->context = all;
     op->repeat = repeat;
     for (int32_t i = 0; i < op->items_n; i++) {
-        op->items[i].name = all[i].type == KCONFIG_OF_BROKER ? path_of(h, all[i].name, &r->mem)
-                            : all[i].type == KCONFIG_OF_GROUP
-                                ? kgroup_config_path(all[i].name, &r->mem)
-                                : all[i].name;
+        op->items[i].name = item_name(h, &all[i], &r->mem);
     }
     kpending_find_duplicates(op);
     for (int32_t i = 0; i < op->items_n; i++) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ApiVersions: the first request of almost every client.
+#include "broker/base/text.h"
 #include "broker/config/remote.h"
 #include "broker/inbound/api/features.h"
 #include "broker/inbound/api/handlers.h"
@@ -123,6 +124,12 @@ static bool narrow(const struct khandlers *h, const struct kroute *route,
     return has && k->min_version <= k->max_version;
 }
 
+static void remember(struct slice *to, struct slice name)
+{
+    enum { MOST = KLIMIT_TELEMETRY_TEXT_BYTES };
+    ktext_set(to, name.n > MOST ? slice_head(name, MOST) : name);
+}
+
 void kserve_api_versions(struct khandlers *h, struct krequest *r)
 {
     struct api_versions_response *out = krequest_make(r, &kmsg_api_versions_response, 1);
@@ -138,6 +145,10 @@ void kserve_api_versions(struct khandlers *h, struct krequest *r)
     if (out->error_code) {
         krequest_respond(r, out);
         return;
+    }
+    if (q && r->head.version >= 3) { // Subscriptions to metrics can select clients by these.
+        remember(&r->conn->software_name, q->client_software_name);
+        remember(&r->conn->software_version, q->client_software_version);
     }
     out->api_keys =
         krequest_make(r, &kmsg_api_versions_response_api_key, (int32_t)h->net->routes_n);

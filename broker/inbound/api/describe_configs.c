@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// DescribeConfigs: the settings of topics and groups, of this broker, and those stored for all
-// brokers.
+// DescribeConfigs: the settings of topics, groups and subscriptions, of this broker, and those
+// stored for all brokers.
 #include "broker/inbound/api/loggers.h"
 #include "broker/inbound/net/net.h"
 #include "broker/metadata/group_config.h"
-#include "broker/metadata/rules.h"
+#include "broker/metadata/subscription.h"
 
 static int8_t wire_type(const struct ksetting *k)
 {
@@ -168,27 +168,25 @@ static void describe_subscription(const struct khandlers *h, struct krequest *r,
                                   const struct describe_configs_request_resource *q,
                                   struct describe_configs_response_result *to)
 {
-    static const struct ksetting rows[] = {{.key = "interval.ms", .type = KSETTING_INT},
-                                           {.key = "match", .type = KSETTING_LIST},
-                                           {.key = "metrics", .type = KSETTING_LIST}};
-    static const char *const defaults[] = {"300000", "", ""};
-    enum { KEYS = sizeof(rows) / sizeof(*rows) };
     if (!q->resource_name.n) {
         to->error_code = KERR_INVALID_REQUEST;
         to->error_message = SLICE_LIT("the name of a subscription cannot be empty");
         return;
     }
-    struct slice name = kentity_encode(q->resource_name, &r->mem);
-    const char *path = arena_fmt(&r->mem, KCLIENT_METRICS_FOLDER "%.*s", SLICE_ARG(name));
-    const struct kentity *stored = kentities_get(&h->meta->entities, slice_str(path));
-    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, KEYS);
-    for (size_t i = 0; i < KEYS; i++) {
-        struct slice own = kentity_value(stored, rows[i].key);
-        struct kconfig_entry e = {.name.name = slice_str(rows[i].key),
-                                  .row = &rows[i],
-                                  .value = own.p ? own : slice_str(defaults[i]),
+    struct kconfig stored = ksubscription_stored(h->meta, q->resource_name);
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, KSUBSCRIPTION_KEYS);
+    for (size_t i = 0; i < KSUBSCRIPTION_KEYS; i++) {
+        const struct ksetting *k = &ksubscription_settings[i];
+        struct slice own = kconfig_own(stored, slice_str(k->key));
+        struct kconfig_entry e = {.name.name = slice_str(k->key),
+                                  .row = k,
+                                  .value =
+                                      own.p ? ksetting_spell(k, own, &r->mem) : slice_str(k->def),
                                   .source = own.p ? KCONFIG_CLIENT_METRICS : KCONFIG_DEFAULT};
-        if (is_wanted(q, rows[i].key)) {
+        if (own.p) {
+            add_own_synonym(r, &e);
+        }
+        if (is_wanted(q, k->key)) {
             put_entry(r, &e, to);
         }
     }
@@ -300,12 +298,12 @@ void kserve_describe_configs(struct khandlers *h, struct krequest *r)
             describe_broker(h, r, from, to);
         } else if (from->resource_type == KCONFIG_OF_LOGGERS) {
             kloggers_describe(h, r, from, to);
-        } else if (from->resource_type == KCONFIG_OF_CLIENT_METRICS &&
-                   krules_of(h->meta)->has_client_metrics) {
+        } else if (from->resource_type == KCONFIG_OF_CLIENT_METRICS) {
             describe_subscription(h, r, from, to);
         } else {
             to->error_code = KERR_INVALID_REQUEST;
-            to->error_message = slice_str("only topics, groups, brokers and loggers have settings");
+            to->error_message =
+                SLICE_LIT("only topics, groups, brokers, loggers and subscriptions have settings");
         }
         check_lengths(r, to);
     }

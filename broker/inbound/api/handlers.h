@@ -33,6 +33,7 @@ struct khandlers {
     struct kfinder *finder; // findings.h
     struct ktimeline *timeline;
     struct ktop *top;
+    struct ktelemetry *telemetry;
     struct kquorum_port *quorum; // NULL: the node has no process.roles
     size_t queries;              // that wait for their answers (query.h)
     size_t bucket_requests;      // that wait for their transfers (tier.c)

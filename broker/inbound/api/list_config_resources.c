@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // ListConfigResources: the names for which DescribeConfigs has settings. Version 0 lists only
-// subscriptions to the metrics of clients, which only Kafka's controllers store.
+// subscriptions to the metrics of clients.
 #include "broker/inbound/api/handlers.h"
 #include "broker/metadata/group_config.h"
-#include "broker/metadata/rules.h"
+#include "broker/metadata/subscription.h"
 
 // Each type is one bit.
 enum {
@@ -54,8 +54,8 @@ static void add_all(struct krequest *r, int wanted, struct list_config_resources
     if (wanted & KCONFIG_OF_GROUP) {
         add_entities(meta, KCONFIG_OF_GROUP, SLICE_LIT(KGROUP_CONFIG_FOLDER), &r->mem, out);
     }
-    if (wanted & KCONFIG_OF_CLIENT_METRICS && krules_of(meta)->has_client_metrics) {
-        add_entities(meta, KCONFIG_OF_CLIENT_METRICS, SLICE_LIT(KCLIENT_METRICS_FOLDER), &r->mem,
+    if (wanted & KCONFIG_OF_CLIENT_METRICS) {
+        add_entities(meta, KCONFIG_OF_CLIENT_METRICS, SLICE_LIT(KSUBSCRIPTION_FOLDER), &r->mem,
                      out);
     }
     for (int32_t i = 0; i < meta->brokers->brokers_n; i++) {

@@ -6,6 +6,7 @@
 #include "broker/inbound/net/net.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/links.h"
+#include "broker/metadata/subscription.h"
 
 enum { EVENT_BYTES = 400 }; // of its values. Further keys get another event, so that none is cut
 
@@ -68,9 +69,11 @@ static struct kconfig stored_of(struct krequest *r, int8_t type, struct slice na
         const struct ktopic *t = ktopics_get(&meta->topics, name);
         return t ? (struct kconfig){t->image->settings, t->image->settings_n} : (struct kconfig){0};
     }
-    const char *folder = type == KCONFIG_OF_BROKER ? "brokers/" : KCLIENT_METRICS_FOLDER;
+    if (type != KCONFIG_OF_BROKER) {
+        return ksubscription_stored(meta, name);
+    }
     const char *path =
-        name.n ? arena_fmt(&r->mem, "%s%s", folder, kaudit_text(r, name)) : KBROKER_CONFIG_OF_ALL;
+        name.n ? arena_fmt(&r->mem, "brokers/%s", kaudit_text(r, name)) : KBROKER_CONFIG_OF_ALL;
     return kbroker_config_stored(meta, slice_str(path));
 }
 

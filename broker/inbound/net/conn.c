@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/base/text.h"
 #include "broker/inbound/net/net.h"
 #include "broker/inbound/net/send.h"
 
@@ -143,6 +144,8 @@ static void free_conn(struct kconn *c)
     buf_fini(&c->out);
     klogin_fini(&c->login);
     kquotas_drop(c);
+    ktext_drop(&c->software_name);
+    ktext_drop(&c->software_version);
     mem_free(c->files);
     mem_free(c);
 }

@@ -41,6 +41,7 @@ struct kconn {
     char ip[KADDRESS_TEXT];   // `peer` as text
     struct kaddress *address; // NULL: it does not count for the limits
     struct klogin login;
+    struct slice software_name, software_version; // from ApiVersions; null: unknown
     struct kquota_client throttle;
     struct kincoming in;
     struct krequests queue; // oldest first

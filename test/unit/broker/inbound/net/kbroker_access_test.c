@@ -134,6 +134,7 @@ static bool is_open(int16_t key, int16_t version)
     return key == KAPI_api_versions || key == KAPI_sasl_handshake ||
            key == KAPI_sasl_authenticate || key == KAPI_describe_cluster ||
            key == KAPI_list_groups || key == KAPI_list_transactions ||
+           key == KAPI_get_telemetry_subscriptions || key == KAPI_push_telemetry ||
            key == KAPI_create_delegation_token || key == KAPI_renew_delegation_token ||
            key == KAPI_expire_delegation_token || key == KAPI_describe_delegation_token ||
            (key == KAPI_describe_log_dirs && version < 3);
