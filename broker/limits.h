@@ -43,11 +43,11 @@ enum {
     KLIMIT_BATCH_PLAIN_BYTES = 64 << 20,
     // Invalid records that a Produce response names. A compressed batch may have millions.
     KLIMIT_BLAMED_RECORDS = 1000,
-    // Of ACLs, SCRAM credentials or quotas, or of the settings of one resource. Each is compared
-    // with the others.
+    // Of the settings of one resource. Each is compared with the others.
     KLIMIT_CHANGES = 1000,
-    // That DescribeUserScramCredentials names. Without names it describes all.
-    KLIMIT_DESCRIBED_USERS = 5000,
+    // Resources, users or clients that get their first ACL, credential or quota from one request.
+    // Kafka's controller takes as many changes. MirrorMaker sends all existing ACLs again and again.
+    KLIMIT_NEW_ENTITIES = 10000,
     // ACLs with which the filters of DeleteAcls are compared. A match counts ten times.
     KLIMIT_ACL_COMPARISONS = 1000000,
     // Groups and offsets after which DeleteGroups leaves the other groups to the client's retry.

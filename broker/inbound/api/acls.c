@@ -171,22 +171,19 @@ static void send_change(struct khandlers *h, struct kpending_item *item,
     kpending_send(item, change);
 }
 
-// Finds or adds the item of a resource.
-static struct kpending_item *item_of(struct kpending *op, struct slice path)
-{
-    int32_t i = 0;
-    while (i < op->items_n && kname_compare(op->items[i].name, path) != 0) {
-        i++;
-    }
-    op->items_n += i == op->items_n;
-    op->items[i].name = path;
-    return &op->items[i];
-}
-
 // ---- CreateAcls
 
+// The ACLs that a request has for one resource.
+struct addition {
+    struct kname path; // first
+    struct kpending_item *item;
+    int32_t first, last, n; // indexes of creations, and their number
+};
+
 struct creations {
+    struct addition *additions;   // one for each item
     struct kpending_item **items; // one for each creation; NULL: it is refused
+    int32_t *next;                // for each creation, the next one of its resource
     struct create_acls_response *response;
 };
 
@@ -240,50 +237,71 @@ static void finish_create(struct kpending *op)
     krequest_respond(op->owner, c->response);
 }
 
-// Sends the request's ACLs for one resource. `all` is scratch space for all ACLs of the request.
-static void create_for(struct khandlers *h, struct krequest *r, const struct creations *c,
-                       struct kpending_item *item, struct kcluster_setting *all)
+static void create_for(struct kpending *op, int32_t index)
 {
-    const struct create_acls_request *q = r->msg;
-    int32_t n = 0;
-    for (int32_t i = 0; i < q->creations_n; i++) {
-        const struct create_acls_request_creation *x = &q->creations[i];
-        if (c->items[i] == item) {
-            struct kacl one = {x->principal, x->host, x->operation, x->permission_type};
-            all[n++] = (struct kcluster_setting){x->principal, kacl_fmt(&one, &r->mem)};
-        }
+    if (op->items[index].done) {
+        return;
     }
-    send_change(h, item, all, n, false);
+    struct krequest *r = op->owner;
+    const struct create_acls_request *q = r->msg;
+    const struct creations *c = op->context;
+    const struct addition *a = &c->additions[index];
+    struct arena mem = {0};
+    struct kcluster_setting *all = arena_alloc(&mem, (size_t)a->n * sizeof(*all));
+    for (int32_t k = 0, i = a->first; k < a->n; k++, i = c->next[i]) {
+        const struct create_acls_request_creation *x = &q->creations[i];
+        struct kacl one = {x->principal, x->host, x->operation, x->permission_type};
+        all[k] = (struct kcluster_setting){x->principal, kacl_fmt(&one, &mem)};
+    }
+    send_change(r->handlers, a->item, all, a->n, false);
+    arena_fini(&mem);
+}
+
+// Gives a creation to the item of its resource. `table` has the additions so far.
+static void add_creation(struct kpending *op, struct knames *table, struct slice path, int32_t i)
+{
+    struct creations *c = op->context;
+    struct addition *a = (struct addition *)knames_get(table, path);
+    if (!a) {
+        a = &c->additions[op->items_n];
+        *a = (struct addition){{.name = path}, &op->items[op->items_n++], .first = i, .last = i};
+        a->item->name = path;
+        knames_put(table, &a->path);
+    }
+    c->next[a->last] = i;
+    c->items[i] = a->item;
+    a->last = i;
+    a->n++;
 }
 
 void kserve_create_acls(struct khandlers *h, struct krequest *r)
 {
     const struct create_acls_request *q = r->msg;
+    size_t most = (size_t)q->creations_n + 1;
     struct kpending *op = kpending_of(r, q->creations_n, finish_create);
-    struct creations *c = arena_zalloc(&r->mem, sizeof(*c));
-    c->items = arena_zalloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(struct kpending_item *));
-    c->response = krequest_make(r, &kmsg_create_acls_response, 1);
+    struct creations *c = arena_alloc(&r->mem, sizeof(*c));
+    *c = (struct creations){.additions = arena_alloc(&r->mem, most * sizeof(*c->additions)),
+                            .items = arena_zalloc(&r->mem, most * sizeof(struct kpending_item *)),
+                            .next = arena_alloc(&r->mem, most * sizeof(*c->next)),
+                            .response = krequest_make(r, &kmsg_create_acls_response, 1)};
     KLIST_MAKE(r, c->response->results, create_acls_response_result, q->creations_n);
     op->context = c;
+    op->begin = create_for;
     op->items_n = 0;
+    struct knames table;
+    knames_init(&table, h->env->seed);
     for (int32_t i = 0; i < q->creations_n; i++) {
         const struct create_acls_request_creation *x = &q->creations[i];
-        const char *why = q->creations_n > KLIMIT_CHANGES
-                              ? "too many ACLs in one request (" KLIMIT_NAME(CHANGES) ")"
-                              : check(h, x);
         struct create_acls_response_result *to = &c->response->results[i];
-        to->error_code = error_of(h, why, &to->error_message);
+        to->error_code = error_of(h, check(h, x), &to->error_message);
         if (!to->error_code) {
             struct kacl_target target = {x->resource_type, x->resource_pattern_type,
                                          x->resource_name};
-            c->items[i] = item_of(op, path_of(&target, &r->mem));
+            add_creation(op, &table, path_of(&target, &r->mem), i);
         }
     }
-    struct kcluster_setting *all =
-        arena_alloc(&r->mem, (size_t)(q->creations_n + 1) * sizeof(*all));
-    for (int32_t i = 0; i < op->items_n; i++) {
-        create_for(h, r, c, &op->items[i], all);
-    }
+    knames_fini(&table);
+    kpending_limit_entities(op);
     kpending_serve(op, KPENDING_TIMEOUT_MS);
 }
 
@@ -401,9 +419,7 @@ void kserve_delete_acls(struct khandlers *h, struct krequest *r)
     for (int32_t i = 0; i < q->filters_n; i++) {
         struct delete_acls_response_filter_result *to = &d->response->filter_results[i];
         struct filter f = FILTER(&q->filters[i]);
-        const char *why = q->filters_n > KLIMIT_CHANGES
-                              ? "too many filters (" KLIMIT_NAME(CHANGES) ")"
-                          : !is_valid(&f) ? "the filter has an unknown number"
+        const char *why = !is_valid(&f) ? "the filter has an unknown number"
                           : d->comparisons > KLIMIT_ACL_COMPARISONS
                               ? "too many wide filters (" KLIMIT_NAME(ACL_COMPARISONS) ")"
                               : NULL;

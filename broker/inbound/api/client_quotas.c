@@ -261,8 +261,7 @@ static void find(struct kpending *op, struct kpending_item *i,
                  const struct alter_client_quotas_request_entry *q)
 {
     struct entity w;
-    const char *why = op->items_n > KLIMIT_CHANGES ? "too many entities (" KLIMIT_NAME(CHANGES) ")"
-                                                   : read_entity(q, &w);
+    const char *why = read_entity(q, &w);
     if (why) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", why);
     } else {
@@ -270,10 +269,15 @@ static void find(struct kpending *op, struct kpending_item *i,
     }
 }
 
-static void alter(struct kpending *op, struct kpending_item *i,
-                  const struct alter_client_quotas_request_entry *q, bool validate_only)
+static void alter(struct kpending *op, int32_t index)
 {
     enum { OPS_MAX = 100 }; // far more than there are keys
+    const struct alter_client_quotas_request *all = krequest_of(op->owner)->msg;
+    const struct alter_client_quotas_request_entry *q = &all->entries[index];
+    struct kpending_item *i = &op->items[index];
+    if (i->done) {
+        return;
+    }
     struct arena *mem = op->mem;
     bool of_address = memcmp(i->name.p, "ips/", strlen("ips/")) == 0;
     const char *why = i->is_duplicate      ? "the request names this entity twice"
@@ -285,7 +289,7 @@ static void alter(struct kpending *op, struct kpending_item *i,
     }
     if (why) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "%s", why);
-    } else if (validate_only) {
+    } else if (all->validate_only) {
         i->done = true;
     } else {
         kpending_alter_entity(i, i->name, changes, q->ops_n);
@@ -322,10 +326,7 @@ void kserve_alter_client_quotas(struct khandlers *h, struct krequest *r)
         find(op, &op->items[i], &q->entries[i]);
     }
     kpending_find_duplicates(op);
-    for (int32_t i = 0; i < q->entries_n; i++) {
-        if (!op->items[i].done) {
-            alter(op, &op->items[i], &q->entries[i], q->validate_only);
-        }
-    }
+    kpending_limit_entities(op);
+    op->begin = alter;
     kpending_serve(op, KPENDING_TIMEOUT_MS);
 }

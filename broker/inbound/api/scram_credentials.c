@@ -107,10 +107,7 @@ void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest
     const struct describe_user_scram_credentials_request *q = r->msg;
     struct describe_user_scram_credentials_response *out =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response, 1);
-    if (q->users_n > KLIMIT_DESCRIBED_USERS) {
-        out->error_code = KERR_INVALID_REQUEST;
-        out->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
-    } else if (q->users_n) {
+    if (q->users_n) {
         put_named(h, r, out);
     } else {
         put_all(h, r, out);
@@ -132,6 +129,12 @@ struct change {
     struct slice user;
     int8_t mechanism;
     const struct alter_user_scram_credentials_request_upsertion *set; // NULL: delete
+    struct change *next;                                              // for the same user
+};
+
+struct user {
+    struct kname name; // first
+    struct change *first, *last;
 };
 
 static int16_t check(const struct khandlers *h, const struct change *w, const char **why)
@@ -165,20 +168,20 @@ static int16_t check(const struct khandlers *h, const struct change *w, const ch
                                                                  : KERR_RESOURCE_NOT_FOUND;
 }
 
-// Sends all changes for the user of all[first], which is the first change for that user.
-static void change_user(struct khandlers *h, struct kpending *op, struct kpending_item *item,
-                        const struct change *all, int32_t first, int32_t n)
+static void change_user(struct kpending *op, int32_t index)
 {
+    struct kpending_item *item = &op->items[index];
+    if (item->done) {
+        return;
+    }
+    const struct khandlers *h = krequest_of(op->owner)->handlers;
+    const struct user *users = op->context;
     struct arena *mem = op->mem;
     struct kcluster_setting changes[MECHANISMS];
     int32_t changes_n = 0;
     bool seen[MECHANISMS + 1] = {false};
-    for (int32_t i = first; i < n; i++) {
-        const struct change *w = &all[i];
+    for (const struct change *w = users[index].first; w; w = w->next) {
         const char *why;
-        if (kname_compare(w->user, all[first].user) != 0) {
-            continue;
-        }
         int16_t error = check(h, w, &why);
         if (key_of(w->mechanism) && seen[w->mechanism]) {
             error = KERR_DUPLICATE_RESOURCE;
@@ -192,18 +195,18 @@ static void change_user(struct khandlers *h, struct kpending *op, struct kpendin
         changes[changes_n++] = (struct kcluster_setting){
             slice_str(key_of(w->mechanism)), w->set ? make_credential(w->set, mem) : SLICE_NULL};
     }
-    kpending_alter_entity(item, kentity_path(&all[first].user, NULL, mem), changes, changes_n);
+    kpending_alter_entity(item, item->name, changes, changes_n);
 }
 
 static void finish_alter(struct kpending *op)
 {
     struct krequest *r = op->owner;
-    const struct slice *users = op->context; // one for each item
+    const struct user *users = op->context; // one for each item
     struct alter_user_scram_credentials_response *to =
         krequest_make(r, &kmsg_alter_user_scram_credentials_response, 1);
     KLIST_MAKE(r, to->results, alter_user_scram_credentials_response_result, op->items_n);
     for (int32_t i = 0; i < op->items_n; i++) {
-        to->results[i].user = users[i];
+        to->results[i].user = users[i].name.name;
         to->results[i].error_code = op->items[i].error;
         to->results[i].error_message = op->items[i].text;
     }
@@ -217,45 +220,39 @@ static struct change *gather(struct krequest *r, int32_t *n)
         arena_zalloc(&r->mem, (size_t)(q->deletions_n + q->upsertions_n + 1) * sizeof(*all));
     *n = 0;
     for (int32_t i = 0; i < q->deletions_n; i++) {
-        all[(*n)++] = (struct change){q->deletions[i].name, q->deletions[i].mechanism, NULL};
+        all[(*n)++] = (struct change){q->deletions[i].name, q->deletions[i].mechanism, NULL, NULL};
     }
     for (int32_t i = 0; i < q->upsertions_n; i++) {
         const struct alter_user_scram_credentials_request_upsertion *u = &q->upsertions[i];
-        all[(*n)++] = (struct change){u->name, u->mechanism, u};
+        all[(*n)++] = (struct change){u->name, u->mechanism, u, NULL};
     }
     return all;
-}
-
-static bool is_first(const struct change *all, int32_t i)
-{
-    for (int32_t k = 0; k < i; k++) {
-        if (kname_compare(all[k].user, all[i].user) == 0) {
-            return false;
-        }
-    }
-    return true;
 }
 
 void kserve_alter_user_scram_credentials(struct khandlers *h, struct krequest *r)
 {
     int32_t n;
-    const struct change *all = gather(r, &n);
+    struct change *all = gather(r, &n);
     struct kpending *op = kpending_of(r, n, finish_alter);
-    struct slice *users = arena_zalloc(&r->mem, (size_t)(n + 1) * sizeof(*users));
+    struct user *users = arena_alloc(&r->mem, (size_t)(n + 1) * sizeof(*users));
     op->context = users;
+    op->begin = change_user;
     op->items_n = 0;
-    for (int32_t i = 0; i < n; i++) {
-        if (n <= KLIMIT_CHANGES && !is_first(all, i)) {
+    struct knames table;
+    knames_init(&table, h->env->seed);
+    for (struct change *w = all; w < all + n; w++) {
+        struct user *u = (struct user *)knames_get(&table, w->user);
+        if (u) {
+            u->last->next = w;
+            u->last = w;
             continue;
         }
-        struct kpending_item *item = &op->items[op->items_n];
-        users[op->items_n++] = all[i].user;
-        if (n > KLIMIT_CHANGES) {
-            kpending_refuse(op, item, KERR_INVALID_REQUEST, "too many changes (%s)",
-                            KLIMIT_NAME(CHANGES));
-        } else {
-            change_user(h, op, item, all, i, n);
-        }
+        users[op->items_n] = (struct user){{.name = w->user}, w, w};
+        knames_put(&table, &users[op->items_n].name);
+        bool fits = w->user.n <= KLIMIT_STORED_NAME_BYTES; // check() refuses the others
+        op->items[op->items_n++].name = fits ? kentity_path(&w->user, NULL, &r->mem) : SLICE_NULL;
     }
+    knames_fini(&table);
+    kpending_limit_entities(op);
     kpending_serve(op, KPENDING_TIMEOUT_MS);
 }

@@ -271,6 +271,20 @@ bool kpending_begin(struct kpending *a, int32_t timeout_ms)
 
 // ---- settings of entities
 
+void kpending_limit_entities(struct kpending *a)
+{
+    int32_t new_n = 0;
+    for (const struct kpending_item *i = a->items; i < a->items + a->items_n; i++) {
+        new_n += !i->done && !kentities_get(&a->admin->meta->entities, i->name);
+    }
+    for (int32_t k = 0; new_n > KLIMIT_NEW_ENTITIES && k < a->items_n; k++) {
+        a->items[k].error = KERR_POLICY_VIOLATION;
+        a->items[k].text =
+            SLICE_LIT("the request adds too much at once (" KLIMIT_NAME(NEW_ENTITIES) ")");
+        a->items[k].done = true;
+    }
+}
+
 void kpending_alter_entity(struct kpending_item *i, struct slice path,
                            const struct kcluster_setting *changes, int32_t n)
 {

@@ -70,6 +70,8 @@ void kpending_refuse(struct kpending *a, struct kpending_item *i, int16_t error,
 // Takes ownership of the change and sends it. The item gets the result.
 void kpending_send(struct kpending_item *i, struct kcluster_change *change);
 
+// Refuses all items if too many of them would add an entity. Their names must be the paths.
+void kpending_limit_entities(struct kpending *a);
 // Sends changes of an entity's settings; a null value removes its key. The item is done when the
 // changes are in force on this broker.
 void kpending_alter_entity(struct kpending_item *i, struct slice path,
