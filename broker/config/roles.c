@@ -249,9 +249,15 @@ struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures sto
     return stored;
 }
 
+bool kroles_keep_defaults_3(const struct ksettings *s, int16_t metadata_version)
+{
+    enum { LEVEL_4_0 = 22 };
+    return *s->roles_text && metadata_version > 0 && metadata_version < LEVEL_4_0;
+}
+
 bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes)
 {
-    return !*s->roles_text || bytes >= KSEGMENT_BYTES_MIN;
+    return !*s->roles_text || s->keeps_defaults_3 || bytes >= KSEGMENT_BYTES_MIN;
 }
 
 const struct klistener *kroles_controller_login(const struct ksettings *s)

@@ -25,8 +25,10 @@ bool kroles_is_of_controllers(const struct ksetting *k);
 
 // ---- What depends on the mode. The parts that serve clients ask here, and do not test the keys.
 
-// Sets metadata.version and kraft.version as clients are told them, where neither has an effect.
+// Sets metadata.version and kraft.version as clients are told them, where they turn nothing on.
 struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures stored);
+// Whether a cluster with this stored level has not yet asked for the defaults of Kafka 4.
+bool kroles_keep_defaults_3(const struct ksettings *s, int16_t metadata_version);
 bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes); // for a topic
 // The listener that has this node's login at the active controller.
 const struct klistener *kroles_controller_login(const struct ksettings *s);

@@ -4,6 +4,7 @@
 #include "broker/config/listeners.h"
 #include "broker/config/log_dirs.h"
 #include "broker/config/remote.h"
+#include "broker/config/roles.h"
 #include "broker/limits.h"
 
 static bool are_valid_overrides(const char *text)
@@ -69,7 +70,7 @@ static void find_contradictions(const struct ksettings *s, struct findings *f)
     note(f, s->topic.min_compaction_lag_ms > s->topic.max_compaction_lag_ms,
          "log.cleaner.min.compaction.lag.ms",
          "should not exceed log.cleaner.max.compaction.lag.ms");
-    note(f, *s->roles_text && s->topic.segment_bytes < KSEGMENT_BYTES_MIN, "log.segment.bytes",
+    note(f, !kroles_allow_segment_bytes(s, s->topic.segment_bytes), "log.segment.bytes",
          "should be at least 1048576, or a partition may need very many files");
     note(f, s->topic.flush_ms < 0, "log.flush.interval.ms", "has no effect: it is negative");
     note(f, s->replica_wait_ms > s->replica_lag_ms, "replica.lag.time.max.ms",

@@ -64,7 +64,40 @@ bool ksettings_lists(const struct ksettings *s, const struct ksetting *k)
 
 struct ksetting ksettings_row(const struct ksettings *s, const struct ksetting *k)
 {
-    return *s->roles_text ? ksetting_of_kafka_4(k) : *k;
+    struct ksetting row = *s->roles_text ? ksetting_of_kafka_4(k) : *k;
+    row.def = s->keeps_defaults_3 ? k->def : row.def;
+    return row;
+}
+
+// Whether the value of the key is a default that Kafka 4 has changed.
+static bool has_default_4(const struct ksettings *s, const struct ksetting *k)
+{
+    const char *def = ksettings_row(s, k).def;
+    return has_field(k) && def && k->def && strcmp(def, k->def) != 0 &&
+           !ksettings_is_given(s, k->key);
+}
+
+void ksettings_keep_defaults_3(struct ksettings *s)
+{
+    for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
+        if (has_default_4(s, k)) {
+            bool fine = ksetting_read(k, slice_str(k->def), s, &s->mem);
+            must(fine);
+        }
+    }
+    s->keeps_defaults_3 = true;
+}
+
+void ksettings_fmt_defaults_3(const struct ksettings *s, struct buf *b)
+{
+    for (const struct ksetting *k = ksettings_rows; k < ksettings_rows + ksettings_n; k++) {
+        if (k->topic_key && has_default_4(s, k)) {
+            buf_fmt(b, "the default of %s changes from %s to %s\n", k->key, k->def,
+                    ksettings_row(s, k).def);
+        }
+    }
+    buf_fmt(b, "the least segment.bytes that a topic can be given changes from %lld to %d\n",
+            (long long)ktopic_setting_find(SLICE_LIT("segment.bytes"))->lo, KSEGMENT_BYTES_MIN);
 }
 
 // ---- gathering the keys

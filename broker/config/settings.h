@@ -150,8 +150,9 @@ struct ksettings {
     // controllers. A node without the role controller has only that entry, and does not open it.
     // The keys and texts are shared with this struct. Nothing changes them after the finish.
     struct ksettings *quorum;
-    bool is_quorum; // this struct is the `quorum` of another
-    bool is_client; // it is from client.properties (client.h)
+    bool is_quorum;        // this struct is the `quorum` of another
+    bool is_client;        // it is from client.properties (client.h)
+    bool keeps_defaults_3; // after ksettings_keep_defaults_3()
 
     struct arena mem;      // holds all texts
     struct kgiven **given; // in the order in which they were set
@@ -179,6 +180,11 @@ void ksettings_fmt_help(struct buf *b);
 bool ksettings_knows(const struct ksettings *s, const struct ksetting *k); // k may be NULL
 bool ksettings_lists(const struct ksettings *s, const struct ksetting *k); // even if it is not set
 struct ksetting ksettings_row(const struct ksettings *s, const struct ksetting *k);
+// For a cluster whose metadata.version is below 4.0: the keys that the file lacks get the defaults
+// of Kafka 3.9, so that its clients are served as before.
+void ksettings_keep_defaults_3(struct ksettings *s);
+// Appends a line for each default and bound that this changes, and that clients can notice.
+void ksettings_fmt_defaults_3(const struct ksettings *s, struct buf *b);
 
 struct kgiven *ksettings_given(const struct ksettings *s, struct slice key); // NULL: it is not set
 bool ksettings_is_given(const struct ksettings *s, const char *key); // even with the default value

@@ -3,9 +3,11 @@
 
 #include <time.h>
 
+#include "base/slice_text.h"
 #include "broker/cluster/kraft/dir.h"
 #include "broker/cluster/takeover/import.h"
 #include "broker/cluster/takeover/obstacles.h"
+#include "broker/config/roles.h"
 
 // A running Kafka may delete or truncate a file between two reads, so a failure is tried again.
 static enum err load(struct env *env, const char *folder, struct kraft_image *m, struct buf *why)
@@ -37,6 +39,18 @@ static void describe(const struct logger *log, const struct kraft_image *m,
              (int)s->broker_id, when, level ? level : "unset");
 }
 
+static void describe_defaults(const struct logger *log, const struct ksettings *s)
+{
+    struct buf lines = {0};
+    ksettings_fmt_defaults_3(s, &lines);
+    log_warn(log, "The defaults of Kafka 3.9 stay until you raise metadata.version to 4.0. Then");
+    for (struct slice rest = buf_slice(&lines); rest.n;) {
+        struct slice line = slice_cut(&rest, '\n');
+        log_warn(log, "  %.*s", SLICE_ARG(line));
+    }
+    buf_fini(&lines);
+}
+
 static const char *verdict(unsigned open, enum kway way)
 {
     return open & way ? "yes" : "no, see above";
@@ -61,6 +75,9 @@ static enum err judge(const struct env *env, struct kraft_image *m, const struct
     open &= can_import(env, m) ? ~0U : ~(unsigned)KWAY_STOPPED;
     open = is_file_good ? open : 0;
     describe(log, m, s);
+    if (kroles_keep_defaults_3(s, m->level)) {
+        describe_defaults(log, s);
+    }
     log_warn(log, "Can reeve-broker replace it while the other nodes run Kafka? %s",
              s->is_controller ? "no, it has the role controller" : verdict(open, KWAY_BESIDE));
     log_warn(log, "Can reeve-broker replace all nodes after a stop of the cluster? %s",

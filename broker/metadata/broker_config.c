@@ -55,6 +55,9 @@ static void put_in_force(struct kmetadata *meta)
 {
     struct kbroker_config *c = &meta->config;
     kstored_copy(&c->in_force, c->file);
+    if (kroles_keep_defaults_3(c->file, meta->features.metadata_version)) {
+        ksettings_keep_defaults_3(&c->in_force);
+    }
     struct kconfig common = apply_common(meta);
     struct kconfig of_all = apply(meta, KBROKER_CONFIG_OF_ALL);
     c->of_cluster = kroles_common(&c->in_force);
@@ -112,6 +115,19 @@ bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path)
         }
     }
     return is_broker;
+}
+
+bool kbroker_config_on_features(struct kmetadata *meta)
+{
+    bool kept = meta->set->keeps_defaults_3;
+    if (kroles_keep_defaults_3(meta->config.file, meta->features.metadata_version) == kept) {
+        return false;
+    }
+    kbroker_config_fini(meta);
+    put_in_force(meta);
+    log_info(&meta->env->log, "the defaults of Kafka %s count, because metadata.version is %s",
+             kept ? "4" : "3.9", kept ? "4.0 or higher" : "below 4.0");
+    return true;
 }
 
 const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta)

@@ -26,6 +26,8 @@ void kbroker_config_fini(struct kmetadata *meta);
 // Puts the stored settings in force if the entity at `path` is a broker or has the common
 // settings. Returns whether it is.
 bool kbroker_config_on_entity(struct kmetadata *meta, struct slice path);
+// Returns whether a new metadata.version has changed the defaults.
+bool kbroker_config_on_features(struct kmetadata *meta);
 
 // The entries are valid until the next update.
 const struct kconfig_entries *kbroker_config_entries(const struct kmetadata *meta);

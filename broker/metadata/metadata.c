@@ -52,16 +52,17 @@ struct kmetadata_delta kmetadata_apply(struct kmetadata *meta, struct kcluster_u
         d.ends_transactions_2 = meta->features.levels[KFEATURE_TRANSACTION] >= KTXN_VERSION_2 &&
                                 n->features.levels[KFEATURE_TRANSACTION] < KTXN_VERSION_2;
         meta->features = n->features;
+        d.settings = kbroker_config_on_features(meta);
     } else if (n->type == KCLUSTER_READY) {
         d.became_ready = meta->ready = meta->has_entities = true;
     } else if (n->type == KCLUSTER_ENTITY) {
         kentities_apply(meta, n, &d);
         d.settings = kbroker_config_on_entity(meta, n->topic->name);
-        if (d.settings) {
-            ktopics_configure(meta);
-        }
     } else {
         ktopics_apply(meta, n, &d);
+    }
+    if (d.settings) {
+        ktopics_configure(meta);
     }
     return d;
 }
