@@ -55,6 +55,8 @@ enum {
     // That one request creates. The response lists the settings of each topic.
     KLIMIT_REQUEST_NEW_TOPICS = 10000,
     KLIMIT_REQUEST_NEW_PARTITIONS = 100000,
+    // Of topic.policy.rules. The name of each new topic is matched with all of them.
+    KLIMIT_POLICY_RULES = 64,
 };
 
 // ---- OAUTHBEARER

@@ -226,6 +226,7 @@ bool kroles_is_of_controllers(const struct ksetting *k)
         "ssl.",
         "super.users",
         "takeover.",
+        "topic.policy.",
         "zookeeper."};
     bool is = false;
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {

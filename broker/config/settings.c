@@ -18,6 +18,7 @@
 #include "broker/config/setting_rules.h"
 #include "broker/config/setting_warnings.h"
 #include "broker/config/tls.h"
+#include "broker/config/topic_policy.h"
 #include "limits.h"
 
 static bool has_field(const struct ksetting *k)
@@ -338,6 +339,7 @@ enum err ksettings_finish(struct ksettings *s, struct buf *warnings, struct buf 
     e = e ? e : kconsole_settings_read(s, warnings, why);
     e = e ? e : kregistry_settings_read(s, why);
     e = e ? e : kremote_settings_read(s, warnings, why);
+    e = e ? e : kpolicy_check_file(s, why);
     e = e ? e : ksettings_check_rules(s, warnings, why);
     if (e == ERR_OK) {
         read_group_protocols(s);

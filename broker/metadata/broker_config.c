@@ -63,6 +63,7 @@ static void put_in_force(struct kmetadata *meta)
     c->of_cluster = kroles_common(&c->in_force);
     struct kconfig own = apply(meta, c->own_path);
     ksettings_bound_times(&c->in_force);
+    kpolicy_init(&c->policy, &c->in_force, &c->in_force.mem);
     kconfig_entries_init(&c->entries, meta->set, own, of_all, common, meta->env->seed);
 }
 

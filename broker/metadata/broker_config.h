@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/base/common.h"
+#include "broker/config/topic_policy.h"
 #include "broker/metadata/config_entries.h"
 
 #define KBROKER_CONFIG_OF_ALL "brokers/<default>"
@@ -17,6 +18,7 @@ struct kbroker_config {
     const struct ksettings *file;
     struct ksettings in_force;
     struct kconfig_entries entries;
+    struct kpolicy policy; // in the memory of `in_force`
     char own_path[32];
     struct kcommon_file of_cluster; // the values without those that are set for this broker alone
 };

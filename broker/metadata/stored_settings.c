@@ -4,6 +4,7 @@
 #include "broker/config/listeners.h"
 #include "broker/config/setting_rules.h"
 #include "broker/config/tls.h"
+#include "broker/config/topic_policy.h"
 #include "broker/limits.h"
 
 enum { WARNINGS_PER_MINUTE = 50 };
@@ -61,6 +62,9 @@ static enum verdict apply_key(struct ksettings *s, struct kcluster_setting x, st
     if (!ksetting_accepts(k, x.value)) {
         buf_fmt(why, "it must be ");
         ksetting_fmt_allowed(k, why);
+        return REFUSED;
+    }
+    if (!kpolicy_check_value(k, x.value, why)) {
         return REFUSED;
     }
     if (is_ignored) {

@@ -11,6 +11,7 @@
 #include "broker/config/remote.h"
 #include "broker/inbound/api/forwarded.h"
 #include "broker/inbound/api/loggers.h"
+#include "broker/inbound/api/policy.h"
 #include "broker/inbound/net/net.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/rules.h"
@@ -134,7 +135,7 @@ static void change_topic(struct khandlers *h, struct kpending *op, struct kpendi
                         SLICE_ARG(kmirror_writer(h->meta, t)), undone);
     } else if (!kconfig_check_all(h->meta, c->name, after, &why)) {
         kpending_refuse(op, i, KERR_INVALID_CONFIG, "%.*s", SLICE_ARG(buf_slice(&why)));
-    } else if (validate_only) {
+    } else if (!kpolicy_admits_changes(i, c->v, c->n, c->keep) || validate_only) {
         i->done = true;
     } else {
         struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_CONFIGURE, i->name);
@@ -397,7 +398,8 @@ static void leave_to_controller(struct kpending *op, struct kpending_item *i, st
         }
     }
     buf_fini(&why);
-    c->is_forwarded = !i->error;
+    c->is_forwarded = !i->error && (c->type != KCONFIG_OF_TOPIC ||
+                                    kpolicy_admits_changes(i, c->v, c->n, c->keep));
     i->done = true;
 }
 

@@ -2,6 +2,7 @@
 //
 // CreatePartitions: adds partitions to topics that exist.
 #include "broker/inbound/api/creation.h"
+#include "broker/inbound/api/policy.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/links.h"
 #include "broker/outbound/changes/change.h"
@@ -94,7 +95,7 @@ static void grow(struct kpending *op, int32_t index)
     struct kpending_item *i = &op->items[index];
     i->partitions = q->count;
     const struct kcluster_topic *t = check_growth(h, op, i);
-    if (!t) {
+    if (!t || !kpolicy_admits_growth(i)) {
         return;
     }
     int32_t old = t->partitions_n, more = q->count - old;

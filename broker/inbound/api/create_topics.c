@@ -2,6 +2,7 @@
 //
 // CreateTopics. Each topic is checked and created by itself.
 #include "broker/inbound/api/creation.h"
+#include "broker/inbound/api/policy.h"
 #include "broker/outbound/changes/change.h"
 
 enum {
@@ -237,8 +238,12 @@ static void create(struct kpending *op, int32_t index)
         return;
     }
     struct kcluster_change *change = kchange_message(h->admin, KCLUSTER_CREATE, q->name);
-    bool good = take_settings(h, op, i, q, change) && place(h, op, i, q, replicas, change) &&
-                (all->validate_only || kcreation_charge(i, i->partitions, VERSION_STRICT_QUOTA));
+    bool good =
+        take_settings(h, op, i, q, change) &&
+        kpolicy_admits_topic(i, replicas,
+                             (struct kconfig){change->topic.settings, change->topic.settings_n}) &&
+        place(h, op, i, q, replicas, change) &&
+        (all->validate_only || kcreation_charge(i, i->partitions, VERSION_STRICT_QUOTA));
     if (good) {
         note_accepted(c, op->mem, i->name);
     }

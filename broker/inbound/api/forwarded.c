@@ -140,9 +140,3 @@ void krequest_forward(struct krequest *r, void (*amend)(void *owner, void *respo
         respond(x);
     }
 }
-
-void kserve_forwarded(struct khandlers *h, struct krequest *r)
-{
-    (void)h;
-    krequest_forward(r, NULL, NULL);
-}

@@ -11,4 +11,3 @@ struct ksender krequest_sender(const struct krequest *r);
 
 // Forwards r->msg, and responds. `amend`, if there is one, may add to the response first.
 void krequest_forward(struct krequest *r, void (*amend)(void *owner, void *response), void *owner);
-void kserve_forwarded(struct khandlers *h, struct krequest *r); // the handler of FORWARD

@@ -197,6 +197,14 @@ static void put_hidden(const struct metadata_request_topic *wanted, struct metad
     to->error_code = KERR_TOPIC_AUTHORIZATION_FAILED;
 }
 
+// The policy takes time for each name, so it is applied to no more names than can be created.
+static int16_t error_of_creation(const struct khandlers *h, const struct metadata_response *out,
+                                 struct slice name)
+{
+    return out->topics_n <= KLIMIT_REQUEST_NEW_TOPICS ? kauto_create_error(h->admin, name)
+                                                      : KERR_LEADER_NOT_AVAILABLE;
+}
+
 static void put_missing(struct khandlers *h, struct krequest *r, bool creates_all,
                         const struct metadata_request_topic *wanted, struct metadata_response *out)
 {
@@ -209,11 +217,10 @@ static void put_missing(struct khandlers *h, struct krequest *r, bool creates_al
     }
     to->name = wanted->name;
     to->is_internal = ktopic_name_is_internal(to->name);
-    to->error_code = !ktopic_name_is_valid(to->name) ? KERR_INVALID_TOPIC
-                     : may_create(h, r, creates_all, to->name)
-                         ? kauto_create_error(h->admin, to->name)
-                     : creates_topic(h, q, to->name) ? KERR_TOPIC_AUTHORIZATION_FAILED
-                                                     : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    to->error_code = !ktopic_name_is_valid(to->name)           ? KERR_INVALID_TOPIC
+                     : may_create(h, r, creates_all, to->name) ? error_of_creation(h, out, to->name)
+                     : creates_topic(h, q, to->name)           ? KERR_TOPIC_AUTHORIZATION_FAILED
+                                                               : KERR_UNKNOWN_TOPIC_OR_PARTITION;
     if (to->error_code != KERR_INVALID_TOPIC && q->include_topic_authorized_operations) {
         to->topic_authorized_operations =
             krequest_operations(r, KACL_TOPIC, to->name, KOPERATIONS_OF_TOPIC);
@@ -323,9 +330,12 @@ void kserve_metadata(struct khandlers *h, struct krequest *r)
         return;
     }
     bool creating = false, may = creates(h, q) && !has_ids(q), all = may_create_all(h, r);
-    for (int32_t i = 0; may && i < q->topics_n; i++) {
+    for (int32_t i = 0, tries = 0; may && i < q->topics_n && tries < KLIMIT_REQUEST_NEW_TOPICS;
+         i++) {
         struct slice name = q->topics[i].name;
-        if (!ktopics_get(&h->meta->topics, name) && ktopic_name_is_valid(name) &&
+        bool is_missing = !ktopics_get(&h->meta->topics, name);
+        tries += is_missing;
+        if (is_missing && ktopic_name_is_valid(name) &&
             krequest_may(r, KACL_TOPIC, name, KACL_DESCRIBE) && may_create(h, r, all, name) &&
             kquotas_may_mutate(r) && kauto_create_topic_for(h->admin, name, krequest_sender(r))) {
             kquotas_on_mutations(r, h->set->partitions);

@@ -1,12 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // AlterPartitionReassignments and ListPartitionReassignments.
+#include "broker/inbound/api/policy.h"
 #include "broker/inbound/api/targets.h"
 #include "broker/metadata/brokers.h"
 
 static bool is_reassigning(const struct kcluster_partition *p)
 {
     return p->adding_n || p->removing_n;
+}
+
+static bool has_replicas(const struct kcluster_partition *p, const int32_t *ids, int32_t n)
+{
+    return !is_reassigning(p) && p->replicas_n == n &&
+           memcmp(p->replicas, ids, (size_t)n * sizeof(*ids)) == 0;
 }
 
 // A reassignment is cancelled by a reassignment to the former replicas.
@@ -66,9 +73,8 @@ static void reassign(struct krequest *r, struct kcluster_change *change, struct 
         to->error_message =
             slice_str(arena_fmt(&r->mem, "The replication factor is changed from %d to %d",
                                 p->replicas_n - p->removing_n, q->replicas_n));
-    } else if (is_reassigning(p) || p->replicas_n != q->replicas_n ||
-               memcmp(p->replicas, q->replicas, (size_t)q->replicas_n * sizeof(*q->replicas)) !=
-                   0) {
+    } else if (!has_replicas(p, q->replicas, q->replicas_n) &&
+               kpolicy_admits_replicas(r, topic, q, to)) {
         struct kcluster_target *target =
             kcluster_change_add_target(change, topic, q->partition_index);
         target->replicas = kcluster_ids_copy(&change->mem, q->replicas, q->replicas_n);

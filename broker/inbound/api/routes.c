@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Turns the rows of routes.def into the table that broker/inbound/net uses.
-#include "broker/inbound/api/forwarded.h"
+#include "broker/inbound/api/policy.h"
 
 // Each rule ends with a comma, so that a row can list several of them in one argument.
 #define RULE(kind, resource, operation, q, a) {KRULE_##kind, resource, operation, #q, #a},

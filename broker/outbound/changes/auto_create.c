@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
+#include "broker/metadata/policy.h"
 #include "broker/metadata/rules.h"
 #include "broker/outbound/changes/admin.h"
 
@@ -112,9 +113,37 @@ static bool collides(const struct kadmin *admin, struct slice name)
     return !kinternal_topic_is(admin, name) && ktopics_get_colliding(&admin->meta->topics, name);
 }
 
+// The controller's own default counts for a key that this broker's file lacks (KIP-1211).
+static int64_t if_given(const struct kadmin *admin, struct slice name, const char *key, int64_t n)
+{
+    return kinternal_topic_is(admin, name) || ksettings_is_given(admin->set, key) ? n : -1;
+}
+
+static bool obeys_policy(const struct kadmin *admin, struct slice name, struct ktopic_shape s,
+                         struct kconfig own, bool logs)
+{
+    if (krules_of(admin->meta)->forwards_admin) {
+        s.partitions = if_given(admin, name, "num.partitions", s.partitions);
+        s.replicas = if_given(admin, name, "default.replication.factor", s.replicas);
+    }
+    struct buf why = {0};
+    bool obeys = kpolicy_allows_topic(admin->meta, name, s.partitions, s.replicas, own, &why);
+    if (!obeys && logs) {
+        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
+                 SLICE_ARG(name), SLICE_ARG(buf_slice(&why)));
+    }
+    buf_fini(&why);
+    return obeys;
+}
+
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
 {
-    return collides(admin, name) ? KERR_INVALID_TOPIC : KERR_LEADER_NOT_AVAILABLE;
+    if (collides(admin, name)) {
+        return KERR_INVALID_TOPIC;
+    }
+    return obeys_policy(admin, name, shape_of(admin, name), (struct kconfig){0}, false)
+               ? KERR_LEADER_NOT_AVAILABLE
+               : KERR_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 static void report(const struct creation *c, bool is_sure)
@@ -212,12 +241,6 @@ static bool may_join(const struct kcreation_batch *b, const struct ksender *by, 
            memcmp(of->address.ip, by->address.ip, sizeof(of->address.ip)) == 0;
 }
 
-// The controller's own default counts for a key that this broker's file lacks (KIP-1211).
-static int64_t if_given(const struct kadmin *admin, struct slice name, const char *key, int64_t n)
-{
-    return kinternal_topic_is(admin, name) || ksettings_is_given(admin->set, key) ? n : -1;
-}
-
 static void forward(struct kadmin *admin, const struct kcluster_topic *t, struct ktopic_shape s,
                     struct ksender by)
 {
@@ -264,6 +287,7 @@ static bool create(struct kadmin *admin, struct slice name, const struct kcluste
     struct kauto_create *a = &admin->auto_create;
     struct ktopic_shape s = shape_of(admin, name);
     if (a->creations.n == KLIMIT_AUTO_CREATIONS || find(a, name) || collides(admin, name) ||
+        !obeys_policy(admin, name, s, (struct kconfig){settings, settings_n}, true) ||
         !is_possible(admin, name, s)) {
         return false; // the client retries
     }

@@ -26,7 +26,8 @@ struct kauto_create {
 
 void kauto_create_fini(struct kauto_create *a);
 // Creates a topic with a valid name and the default settings. False: its creation is already in
-// progress, the name collides with another, or there are too few brokers or open files.
+// progress, the name collides with another, the policy forbids it, or there are too few brokers or
+// open files.
 bool kauto_create_topic(struct kadmin *admin, struct slice name);
 // The same for a client. Kafka's controllers then apply her ACLs and quotas, not the broker's.
 bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client);
