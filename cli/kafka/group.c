@@ -8,6 +8,7 @@
 
 #include "broker/base/names.h"
 #include "broker/operate/manage/groups.h"
+#include "cli/kafka/group_streams.h"
 #include "cli/kafka/kshell.h"
 
 enum { NOTES_MAX = 5, TOPICS_SHOWN_MAX = 3 };
@@ -401,6 +402,9 @@ static void print_group(struct kshell *k, const struct kmanage_group *g, bool wi
     out_printf(o, "type         %s\n", type_text(k, g));
     out_printf(o, "state        %s%s%s\n", out_color(o, state_color(g)), text_or(k, g->state, "?"),
                out_color_end(o));
+    for (int32_t i = 0; g->topology && i < g->topology->status_n; i++) {
+        out_printf(o, "status       %s\n", kshell_text(k, slice_str(g->topology->status[i])));
+    }
     out_printf(o, "assignor     %s\n", text_or(k, g->assignor, "-"));
     out_printf(o, "coordinator  %s\n", number_or_unknown(k, g->coordinator, true));
     out_printf(o, "members      %s\n", number_or_unknown(k, g->members_n, true));
@@ -409,7 +413,10 @@ static void print_group(struct kshell *k, const struct kmanage_group *g, bool wi
         out_printf(o, "behind       %s\n", time_text(k, g->lag_ms, &g->time_failure));
     }
     if (g->members_n > 0) {
-        print_members(k, g);
+        (g->members->streams ? kgroup_streams_print_members : print_members)(k, g);
+    }
+    if (g->topology) {
+        kgroup_streams_print_topology(k, g->topology);
     }
     bool by_topic = kshell_has(k, "by-topic");
     if (by_topic ? g->topics_n > 0 : o->terminal && g->topics_n > 1) {

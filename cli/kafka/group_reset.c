@@ -148,6 +148,10 @@ static int report(struct kshell *k, const struct kmanage_reset *op)
             "In %d of the partitions the offset is outside the log, and becomes its start or end.",
             clamped);
     }
+    if (op->has_state && !kshell_has(k, "export")) {
+        out_note(&k->out, "The application's state stores are not reset, so a record that is read "
+                          "again counts twice in them.");
+    }
     if (op->execute) {
         out_note(&k->out, "Stored %d of %d offsets%s.", op->changes_n - failed, op->changes_n,
                  op->exists || failed == op->changes_n ? "" : " in a new group");

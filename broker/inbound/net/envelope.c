@@ -25,6 +25,7 @@ static bool may_be_inside(int16_t key)
                                    KAPI_describe_groups,
                                    KAPI_consumer_group_describe,
                                    KAPI_share_group_describe,
+                                   KAPI_streams_group_describe,
                                    KAPI_offset_fetch,
                                    KAPI_offset_commit,
                                    KAPI_describe_share_group_offsets,

@@ -80,6 +80,93 @@ void kgroup_view_share(struct ktask *t, struct kmanage_group *g,
     kmanage_sort(g->members, g->members_n, sizeof(*g->members));
 }
 
+void kgroup_view_streams(struct ktask *t, struct kmanage_group *g,
+                         const struct streams_group_describe_response_group *r)
+{
+    begin_members(t, g, r->group_state, SLICE_LIT("streams"), r->assignor_name, r->members_n);
+    g->topology = r->topology ? ktopology_of(t, r->topology) : NULL;
+    for (int32_t i = 0; i < r->members_n; i++) {
+        const struct streams_group_describe_response_member *m = &r->members[i];
+        g->members[i] = (struct kmanage_member){.id = m->member_id,
+                                                .instance_id = m->instance_id,
+                                                .client_id = m->client_id,
+                                                .host = m->client_host,
+                                                .rack = m->rack_id,
+                                                .epoch = m->member_epoch,
+                                                .lag = -1,
+                                                .streams = m};
+    }
+    kmanage_sort(g->members, g->members_n, sizeof(*g->members));
+}
+
+static const struct ktopology_part *part_of(const struct ktopology *x,
+                                            const struct streams_task_ids *tasks)
+{
+    static const struct ktopology_part none;
+    const struct ktopology_part *p =
+        kmanage_find(x->parts, x->parts_n, sizeof(*x->parts), tasks->subtopology_id);
+    return p ? p : &none;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+// How many of the sorted numbers are below `bound`.
+static int32_t count_below(const int32_t *v, int32_t n, int32_t bound)
+{
+    int32_t low = 0;
+    while (low < n) {
+        int32_t middle = low + (n - low) / 2;
+        if (v[middle] < bound) {
+            low = middle + 1;
+        } else {
+            n = middle;
+        }
+    }
+    return low;
+}
+
+// A task reads its partition of each source that is wide enough to have it.
+static void assign_sources(struct ktask *t, struct kmanage_member *m,
+                           const struct ktopology_part *p, const struct streams_task_ids *tasks)
+{
+    int32_t n = tasks->partitions_n, *sorted = KMANAGE_ARRAY(t, int32_t, n + 1);
+    for (int32_t i = 0; i < n; i++) {
+        sorted[i] = tasks->partitions[i];
+    }
+    qsort(sorted, (size_t)n, sizeof(*sorted), by_number);
+    for (int32_t i = 0; i < p->sources_n; i++) {
+        const struct ktopology_topic *x = &p->topics[i];
+        int32_t read = x->partitions < 0 ? n : count_below(sorted, n, x->partitions);
+        if (read > 0) {
+            m->assigned[m->assigned_n++] = (struct kmanage_assigned){x->name, sorted, read};
+        }
+    }
+}
+
+bool kgroup_view_tasks(struct ktask *t, struct kmanage_group *g, int64_t *budget)
+{
+    for (struct kmanage_member *m = g->members; m < g->members + g->members_n; m++) {
+        const struct streams_assignment *a = &m->streams->assignment;
+        int64_t n = 0;
+        for (int32_t i = 0; i < a->active_tasks_n; i++) {
+            n += part_of(g->topology, &a->active_tasks[i])->sources_n;
+        }
+        if (n > *budget) {
+            return false;
+        }
+        *budget -= n;
+        m->assigned = KMANAGE_ARRAY(t, struct kmanage_assigned, n + 1);
+        for (int32_t i = 0; i < a->active_tasks_n; i++) {
+            assign_sources(t, m, part_of(g->topology, &a->active_tasks[i]), &a->active_tasks[i]);
+        }
+    }
+    return true;
+}
+
 // ---- offsets
 
 // Makes room for a position for each partition of a response.

@@ -13,6 +13,11 @@ void kgroup_view_consumer(struct ktask *t, struct kmanage_group *g,
                           const struct consumer_group_describe_response_group *r);
 void kgroup_view_share(struct ktask *t, struct kmanage_group *g,
                        const struct share_group_describe_response_group *r);
+void kgroup_view_streams(struct ktask *t, struct kmanage_group *g,
+                         const struct streams_group_describe_response_group *r);
+// Gives the members of a streams group the partitions of their active tasks, once the topology has
+// its counts. Each topic of a member uses up one of *budget. False: the budget is too small.
+bool kgroup_view_tasks(struct ktask *t, struct kmanage_group *g, int64_t *budget);
 
 // These set the positions.
 void kgroup_view_offsets(struct ktask *t, struct kmanage_group *g,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The stages are: list, describe, fetch the offsets, and ask the leaders for the ends of the logs.
+// The stages are: list, describe, count the partitions of the topics of streams groups, fetch the
+// offsets, and ask the leaders for the ends of the logs.
 // A listing tells the type and the coordinator of each group, so that one request serves many
 // groups. A group that is named is described as each type in turn, until its coordinator knows it.
 #include "broker/operate/manage/groups.h"
@@ -28,13 +29,14 @@ struct batch {
 
 struct kmanage_groups_work {
     struct kcalls *listings;
-    struct kcall *listing, *offsets_topic;
+    struct kcall *listing, *offsets_topic, *topology_topics;
     struct batch *batches;
     const struct batch **awaited; // for each group: the batch whose response should have it
     // The groups that the next round asks about, and those of the batches.
     struct kmanage_group **due;
     int32_t due_n;
-    bool is_unbatched; // a node has no OffsetFetch for several groups
+    bool is_unbatched;       // a node has no OffsetFetch for several groups
+    bool only_lists_streams; // a node does not describe them, as while their feature is off
     struct kmanage_position **positions;
     int32_t positions_n;
     struct kmanage_lookup *ends, *starts;
@@ -63,6 +65,12 @@ static void fail_group(struct kmanage_groups *op, struct kmanage_group *g, int16
                        struct slice message)
 {
     g->failure = kmanage_failure(&op->task, code, message, "group", g->name);
+}
+
+static void fail_as_too_large(struct kmanage_groups *op, struct kmanage_group *g)
+{
+    fail_group(op, g, KERR_POLICY_VIOLATION,
+               SLICE_LIT("more than a million partitions are not measured at once"));
 }
 
 // ---- batches
@@ -186,8 +194,7 @@ static void ask_leaders(struct kmanage_groups *op)
     for (struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
         if (n + kgroup_view_count(g) > POSITIONS_MAX) {
             g->positions_n = 0;
-            fail_group(op, g, KERR_POLICY_VIOLATION,
-                       SLICE_LIT("more than a million partitions are not measured at once"));
+            fail_as_too_large(op, g);
             continue;
         }
         kgroup_view_assigned(t, g);
@@ -302,6 +309,68 @@ static void fetch_offsets(struct kmanage_groups *op)
     ktask_then(&op->task, on_offsets);
 }
 
+// ---- the topics of streams groups
+
+static void on_topology_topics(struct ktask *t)
+{
+    struct kmanage_groups *op = (struct kmanage_groups *)t;
+    const struct metadata_response *r = op->work->topology_topics->response;
+    int32_t n = r ? r->topics_n : 0;
+    struct ktopology_topic *counts = KMANAGE_ARRAY(t, struct ktopology_topic, n + 1);
+    for (int32_t i = 0; i < n; i++) {
+        const struct metadata_response_topic *x = &r->topics[i];
+        bool is_known = !x->error_code || x->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
+        counts[i] =
+            (struct ktopology_topic){x->name, .partitions = is_known ? x->partitions_n : -1};
+    }
+    kmanage_sort(counts, n, sizeof(*counts));
+    int64_t budget = POSITIONS_MAX;
+    for (struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
+        if (!g->topology) {
+            continue;
+        }
+        ktopology_count(g->topology, counts, n);
+        if (slice_eq_str(g->state, "NotReady")) {
+            ktopology_explain(t, g->topology);
+        }
+        if (!kgroup_view_tasks(t, g, &budget)) {
+            fail_as_too_large(op, g);
+        }
+    }
+    fetch_offsets(op);
+}
+
+// Returns the number of topics in all topologies. Their names go to `names` unless that is NULL.
+static int32_t topology_topics(const struct kmanage_groups *op, struct slice *names)
+{
+    int32_t n = 0;
+    for (const struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
+        for (int32_t i = 0; g->topology && i < g->topology->parts_n; i++) {
+            const struct ktopology_part *p = &g->topology->parts[i];
+            for (int32_t k = 0; names && k < p->topics_n; k++) {
+                names[n + k] = p->topics[k].name;
+            }
+            n += p->topics_n;
+        }
+    }
+    return n;
+}
+
+static void count_partitions(struct kmanage_groups *op)
+{
+    struct ktask *t = &op->task;
+    int32_t n = topology_topics(op, NULL);
+    if (n == 0) {
+        fetch_offsets(op);
+        return;
+    }
+    struct slice *names = KMANAGE_ARRAY(t, struct slice, n);
+    topology_topics(op, names);
+    n = kmanage_sort_unique(names, n, sizeof(*names));
+    op->work->topology_topics = kmanage_ask_metadata(t, names, n);
+    ktask_then(t, on_topology_topics);
+}
+
 // ---- members
 
 static void send_describe(struct kmanage_groups *op, struct batch *b, struct kto to)
@@ -323,8 +392,11 @@ static void send_describe(struct kmanage_groups *op, struct batch *b, struct kto
         struct share_group_describe_request *q = KTASK_NEW(t, share_group_describe_request);
         *q = (struct share_group_describe_request){.group_ids = names, .group_ids_n = b->n};
         b->call = ktask_send(t, to, KAPI_share_group_describe, q);
+    } else if (!op->work->only_lists_streams) {
+        struct streams_group_describe_request *q = KTASK_NEW(t, streams_group_describe_request);
+        *q = (struct streams_group_describe_request){.group_ids = names, .group_ids_n = b->n};
+        b->call = ktask_send(t, to, KAPI_streams_group_describe, q);
     } else {
-        // The codec has no StreamsGroupDescribe, but a listing has the state.
         struct list_groups_request *q = KTASK_NEW(t, list_groups_request);
         names[0] = SLICE_LIT("streams");
         *q = (struct list_groups_request){.types_filter = names, .types_filter_n = 1};
@@ -378,6 +450,14 @@ static void read_members(struct kmanage_groups *op, const struct batch *b)
                 kgroup_view_share(&op->task, g, x);
             }
         }
+    } else if (b->call->key == KAPI_streams_group_describe) {
+        const struct streams_group_describe_response *r = b->call->response;
+        for (int32_t i = 0; i < r->groups_n; i++) {
+            const struct streams_group_describe_response_group *x = &r->groups[i];
+            if ((g = take(op, b, x->group_id, x->error_code, x->error_message)) != NULL) {
+                kgroup_view_streams(&op->task, g, x);
+            }
+        }
     } else {
         const struct list_groups_response *r = b->call->response;
         for (int32_t i = 0; i < r->groups_n; i++) {
@@ -387,6 +467,24 @@ static void read_members(struct kmanage_groups *op, const struct batch *b)
         }
         fail_the_rest(op, b, r->error_code ? r->error_code : (int16_t)KERR_GROUP_ID_NOT_FOUND);
     }
+}
+
+// A listing has the state of a streams group that its coordinator does not describe. Returns
+// whether the batch has such groups.
+static bool fall_back_on_listing(struct kmanage_groups *op, const struct batch *b)
+{
+    if (b->call->key != KAPI_streams_group_describe ||
+        b->v[0]->failure.code != KERR_UNSUPPORTED_VERSION) {
+        return false;
+    }
+    op->work->only_lists_streams = true;
+    for (int32_t i = 0; i < b->n; i++) {
+        b->v[i]->failure = (struct kfailure){0};
+        if (op->names_n > 0) {
+            make_due(op, b->v[i]);
+        }
+    }
+    return true;
 }
 
 // The type of a named group is a guess until the coordinator has confirmed it.
@@ -416,7 +514,7 @@ static void on_members(struct ktask *t)
             read_members(op, b);
         }
         fail_the_rest(op, b, KERR_UNKNOWN_SERVER_ERROR);
-        if (op->names_n > 0) {
+        if (!fall_back_on_listing(op, b) && op->names_n > 0) {
             guess_again(op, b->v[0], b->call->node);
         }
         // Without a response to FindCoordinator, it is the cluster that cannot be reached.
@@ -427,7 +525,7 @@ static void on_members(struct ktask *t)
         }
     }
     if (op->work->due_n == 0) {
-        fetch_offsets(op);
+        count_partitions(op);
         return;
     }
     send_due(op, send_describe);
@@ -443,7 +541,7 @@ static void describe(struct kmanage_groups *op)
     w->due = KMANAGE_ARRAY(&op->task, struct kmanage_group *, n + 1);
     for (struct kmanage_group *g = op->groups; g < op->groups + n; g++) {
         if (op->names_n > 0 ||
-            (op->details & KMANAGE_GROUP_MEMBERS && g->type < KMANAGE_GROUP_STREAMS)) {
+            (op->details & KMANAGE_GROUP_MEMBERS && g->type != KMANAGE_GROUP_UNKNOWN)) {
             make_due(op, g);
         }
     }

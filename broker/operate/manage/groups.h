@@ -8,12 +8,13 @@
 #pragma once
 
 #include "broker/operate/manage/lag.h"
+#include "broker/operate/manage/topology.h"
 
 enum kmanage_group_type {
     KMANAGE_GROUP_CLASSIC,  // "classic": also Connect's groups, and those that only have offsets
     KMANAGE_GROUP_CONSUMER, // "consumer"
     KMANAGE_GROUP_SHARE,    // "share"
-    KMANAGE_GROUP_STREAMS,  // "streams": its members are unknown
+    KMANAGE_GROUP_STREAMS,  // "streams"
     KMANAGE_GROUP_UNKNOWN,  // null
 };
 
@@ -29,16 +30,19 @@ struct kmanage_member {
     struct kmanage_assigned *assigned; // NULL: its protocol does not assign partitions
     int32_t assigned_n;
     int64_t lag; // of its partitions; -1: unknown
+    // In a streams group: its tasks. `assigned` has the partitions that the active ones read.
+    const struct streams_group_describe_response_member *streams;
 };
 
 struct kmanage_group {
     struct slice name;
     enum kmanage_group_type type;
-    struct slice state;      // as Kafka spells it: "Stable", "Empty"; null: unknown
-    struct slice protocol;   // "consumer", "connect", "share"; empty: it only has offsets
-    struct slice assignor;   // empty: none
-    int32_t coordinator;     // -1: unknown
-    struct kfailure failure; // GROUP_ID_NOT_FOUND, or why members or offsets are unknown
+    struct slice state;         // as Kafka spells it: "Stable", "Empty"; null: unknown
+    struct slice protocol;      // "consumer", "connect", "share"; empty: it only has offsets
+    struct slice assignor;      // empty: none
+    int32_t coordinator;        // -1: unknown
+    struct kfailure failure;    // GROUP_ID_NOT_FOUND, or why members or offsets are unknown
+    struct ktopology *topology; // of a streams group; NULL: none, or it is unknown
 
     struct kmanage_member *members; // sorted by id
     int32_t members_n;              // -1: unknown
@@ -105,4 +109,9 @@ void kmanage_groups_json(struct json *j, const struct kmanage_groups *op);
 //     "host": "/10.0.0.7", "error": null}]
 // With times, a partition has "lag_ms", "lag_ms_error" and "unread_offset".
 // The partitions of a share group name no member, because several members have each of them.
+// A streams group also has "topology" (see topology.h; or null) and "status", a list of sentences.
+// Its members have
+//   "process_id": "4f1c", "endpoint": "app1:8080" or null, "tags": {"zone": "a"},
+//   "tasks": {"active": [{"subtopology": "0", "partitions": [0, 1]}], "standby": [], "warmup": []},
+//   "target_tasks": the same
 void kmanage_groups_describe_json(struct json *j, const struct kmanage_groups *op);

@@ -59,13 +59,69 @@ static void put_assignment(struct json *j, const struct kmanage_member *m)
         return;
     }
     json_begin_array(j, "assignment");
-    for (int32_t i = 0; i < m->assigned_n; i++) {
+    for (int32_t i = 0; i < m->assigned_n && !json_is_full(j); i++) {
         json_begin_object(j, NULL);
         json_text(j, "topic", m->assigned[i].topic);
         json_ints(j, "partitions", m->assigned[i].partitions, (size_t)m->assigned[i].partitions_n);
         json_object_end(j);
     }
     json_array_end(j);
+}
+
+static void put_task_ids(struct json *j, const char *key, const struct streams_task_ids *v,
+                         int32_t n)
+{
+    json_begin_array(j, key);
+    for (int32_t i = 0; i < n; i++) {
+        json_begin_object(j, NULL);
+        json_text(j, "subtopology", v[i].subtopology_id);
+        json_ints(j, "partitions", v[i].partitions, (size_t)v[i].partitions_n);
+        json_object_end(j);
+    }
+    json_array_end(j);
+}
+
+static void put_tasks(struct json *j, const char *key, const struct streams_assignment *a)
+{
+    json_begin_object(j, key);
+    put_task_ids(j, "active", a->active_tasks, a->active_tasks_n);
+    put_task_ids(j, "standby", a->standby_tasks, a->standby_tasks_n);
+    put_task_ids(j, "warmup", a->warmup_tasks, a->warmup_tasks_n);
+    json_object_end(j);
+}
+
+static void put_streams_member(struct json *j,
+                               const struct streams_group_describe_response_member *m)
+{
+    const struct streams_endpoint *e = m->user_endpoint;
+    json_text(j, "process_id", m->process_id);
+    if (e) {
+        json_fmt(j, "endpoint", "%.*s:%d", SLICE_ARG(e->host), (uint16_t)e->port);
+    } else {
+        json_put_null(j, "endpoint");
+    }
+    json_begin_object(j, "tags");
+    for (int32_t i = 0; i < m->client_tags_n; i++) {
+        json_key(j, m->client_tags[i].key);
+        json_text(j, NULL, m->client_tags[i].value);
+    }
+    json_object_end(j);
+    put_tasks(j, "tasks", &m->assignment);
+    put_tasks(j, "target_tasks", &m->target_assignment);
+}
+
+static void put_topology(struct json *j, const struct ktopology *x)
+{
+    json_begin_array(j, "status");
+    for (int32_t i = 0; x && i < x->status_n; i++) {
+        json_text(j, NULL, slice_str(x->status[i]));
+    }
+    json_array_end(j);
+    if (x) {
+        ktopology_json(j, "topology", x);
+    } else {
+        json_put_null(j, "topology");
+    }
 }
 
 static void put_identity(struct json *j, const struct kmanage_member *m)
@@ -77,6 +133,9 @@ static void put_identity(struct json *j, const struct kmanage_member *m)
 
 static void put_details(struct json *j, const struct kmanage_group *g, bool with_times)
 {
+    if (g->type == KMANAGE_GROUP_STREAMS) {
+        put_topology(j, g->topology);
+    }
     json_begin_array(j, "members");
     for (int32_t i = 0; i < g->members_n; i++) {
         const struct kmanage_member *m = &g->members[i];
@@ -87,6 +146,9 @@ static void put_details(struct json *j, const struct kmanage_group *g, bool with
         json_int_or_null(j, "epoch", m->epoch);
         json_int_or_null(j, "lag", m->lag);
         put_assignment(j, m);
+        if (m->streams) {
+            put_streams_member(j, m->streams);
+        }
         json_object_end(j);
     }
     json_array_end(j);

@@ -309,6 +309,7 @@ static void on_described(struct ktask *t)
     }
     op->type = op->exists ? g->type : op->is_share ? KMANAGE_GROUP_SHARE : KMANAGE_GROUP_CLASSIC;
     op->is_running = op->exists && g->members_n != 0;
+    op->has_state = g->topology && ktopology_has_state(g->topology);
     if (op->is_share && op->type != KMANAGE_GROUP_SHARE) {
         ktask_fail(t, KERR_INVALID_REQUEST, "the group exists, and is no share group");
     } else if (op->is_running && op->execute) {
@@ -362,6 +363,7 @@ void kmanage_reset_json(struct json *j, const struct kmanage_reset *op)
     json_bool(j, "exists", op->exists);
     json_bool(j, "running", op->is_running);
     json_bool(j, "executed", op->execute);
+    json_bool(j, "has_state", op->has_state);
     json_begin_array(j, "partitions");
     for (int32_t i = 0; i < op->changes_n; i++) {
         const struct kmanage_reset_change *c = &op->changes[i];

@@ -42,6 +42,7 @@ struct kmanage_reset {
 
     enum kmanage_group_type type;
     bool exists, is_running;
+    bool has_state; // a streams group with state stores, which keep what they have
     struct kmanage_reset_change *changes; // sorted
     int32_t changes_n;
 
@@ -51,6 +52,7 @@ struct kmanage_reset {
 void kmanage_reset_begin(struct kmanage_reset *op);
 
 // {"group": "billing", "type": "classic", "exists": true, "running": false, "executed": false,
+//  "has_state": false,
 //  "partitions": [{"topic": "orders", "partition": 0, "offset": 80, "new_offset": 0,
 //    "start_offset": 0, "end_offset": 200, "clamped": false, "error": null}]}
 void kmanage_reset_json(struct json *j, const struct kmanage_reset *op);

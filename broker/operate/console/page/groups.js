@@ -66,7 +66,8 @@ function planOf(plan) {
   ]);
   rows.show(plan.partitions, "The group has no offsets here, so there is nothing to reset.");
   return [plan.running ? notice("bad", "The group has members. Stop its consumers, and preview again.")
-    : !plan.executed && notice("warn", effects.length ? `The group will ${effects.join(" and ")}.` : "No committed offset moves."), rows.element];
+    : !plan.executed && notice("warn", effects.length ? `The group will ${effects.join(" and ")}.` : "No committed offset moves."),
+  plan.has_state && notice("warn", "The application's state stores are not reset, so a record that is read again counts twice in them."), rows.element];
 }
 
 // The first step shows a plan. The second stores exactly that plan, even if the partitions have grown meanwhile.
@@ -154,6 +155,30 @@ const memberColumns = (lag) => [
   lag,
 ];
 
+// "0_1, 1_2", as the application's log names them.
+const taskNames = (lists) => lists.flatMap((t) => t.partitions.map((p) => `${t.subtopology}_${p}`)).sort(new Intl.Collator("en", { numeric: true }).compare);
+const taskCell = (lists) => lists.length ? some(taskNames(lists), 8, (name) => label(name, 24)) : absent("none");
+const isMoving = (m) => Object.keys(m.tasks).some((role) => `${taskNames(m.tasks[role])}` !== `${taskNames(m.target_tasks[role])}`);
+
+const taskColumns = (lag) => [
+  ...memberColumns(lag).slice(0, 2),
+  { name: "Process", kind: "left wide", by: (m) => m.process_id, cell: (m) => label(m.process_id, 16) },
+  { name: "Endpoint", kind: "left wide", by: (m) => m.endpoint ?? "", cell: (m) => label(m.endpoint ?? "–", 32) },
+  { name: "Active", kind: "left", cell: (m) => [taskCell(m.tasks.active), isMoving(m) && tag("changing")] },
+  { name: "Standby", kind: "left", cell: (m) => taskCell([...m.tasks.standby, ...m.tasks.warmup]) },
+  lag,
+];
+
+const topologyRows = (g) => g.topology?.subtopologies.flatMap((s) => s.topics.map((t) => ({ ...t, subtopology: s.id, tasks: s.tasks }))) ?? [];
+
+const topologyColumns = () => [
+  { name: "Subtopology", kind: "left", by: (t) => t.subtopology, cell: (t) => label(t.subtopology, 24) },
+  { name: "Tasks", kind: "wide", by: (t) => t.tasks, cell: (t) => whole(t.tasks) },
+  { name: "Role", kind: "left", by: (t) => t.role, cell: (t) => t.role },
+  { name: "Topic", kind: "left", by: (t) => t.topic, cell: (t) => topicLink(t.topic) },
+  { name: "Partitions", by: (t) => t.partitions, cell: (t) => t.partitions === 0 ? badge("warn", "missing") : whole(t.partitions) },
+];
+
 const topicColumns = (lag) => [
   { name: "Topic", kind: "left", by: (t) => t.topic, cell: (t) => topicLink(t.topic) },
   { name: "Partitions", by: (t) => t.partitions, cell: (t) => whole(t.partitions) },
@@ -172,37 +197,41 @@ const positionColumns = (lag) => [
   lag, behindColumn,
 ];
 
-// The name in the address, the title, the member of the group that has the rows, and the columns.
-const PARTS = [["partitions", "Partitions", "partitions", positionColumns], ["topics", "Topics", "topic_lags", topicColumns],
-  ["members", "Members", "members", memberColumns]];
+const NO_OFFSETS = "The group has no offsets in a topic that you may see.";
+const NO_MEMBERS = "The group has no members. Its consumers appear here while they run.";
+
+// The name in the address, the title, the rows of a group, the columns, and the text for a table without rows.
+const PARTS = [["partitions", "Partitions", (g) => g.partitions, positionColumns, NO_OFFSETS], ["topics", "Topics", (g) => g.topic_lags, topicColumns, NO_OFFSETS],
+  ["members", "Members", (g) => g.members, memberColumns, NO_MEMBERS]];
+const STREAMS_PARTS = [...PARTS, ["tasks", "Tasks", (g) => g.members.filter((m) => m.tasks), taskColumns, "No member of a Kafka Streams application runs."],
+  ["topology", "Topology", topologyRows, topologyColumns, "The group has no topology."]];
 
 export function groupView(route) {
-  const group = route.parts[1], [chosen, , source, columns] = PARTS.find(([name]) => name === route.parts[2]) ?? PARTS[0];
-  const ofMembers = chosen === "members";
-  const figures = el("dl", { className: "facts" }), notes = el("div");
+  const group = route.parts[1], [chosen, , rowsOf, makeColumns, empty] = STREAMS_PARTS.find(([name]) => name === route.parts[2]) ?? PARTS[0];
+  const figures = el("dl", { className: "facts" }), notes = el("div"), parts = el("div");
   let g, most = 0;
   const lag = { name: "Lag", by: (r) => r.lag, cell: (r) => r.error ? problem(r.error) : [lagText(r), meter(r.lag / most, "warn")] };
-  const rows = table(route, columns(lag), ofMembers ? "Member" : "Topic");
+  const columns = makeColumns(lag), rows = table(route, columns, columns[0].name);
   const tools = [button("Reset offsets", () => reset(g, view.again), "needs-edit"), button("Delete offsets", () => deleteOffsets(g, view.again), "danger needs-all"),
     button("Delete group", () => deleteGroup(g), "danger needs-all")].map((tool) => Object.assign(tool, { hidden: true }));
   const draw = () => {
-    const all = g[source];
+    const all = rowsOf(g);
     most = largest(all);
-    rows.show(all.filter((r) => matches(route, r.topic, r.member_id, r.client_id, r.host)), all.length ? "Nothing matches the filter."
-      : ofMembers ? "The group has no members. Its consumers appear here while they run." : "The group has no offsets in a topic that you may see.");
+    rows.show(all.filter((r) => matches(route, r.topic, r.member_id, r.client_id, r.host)), all.length ? "Nothing matches the filter." : empty);
   };
   const load = withTimes((times) => get(route, "group", { group, times }));
   const show = (answer) => {
     [g] = answer.groups;
     for (const tool of tools) tool.hidden = false;
-    update(notes, g.error && notice("warn", safe(shorten(g.error.message, 300))), timeNote(g));
+    update(notes, g.error && notice("warn", safe(shorten(g.error.message, 300))), timeNote(g),
+      g.status?.map((text) => notice("warn", "Not ready: ", safe(shorten(text, 500)), ".")));
+    update(parts, tabs(["groups", group], g.type === "streams" ? STREAMS_PARTS : PARTS, chosen));
     update(figures, terms([["State", stateBadge(g)], ["Lag", lagText(g)], ["Behind", behind(g)], ["Members", whole(g.member_count)],
       ["Topics", amount(g.topics.length)], ["Type", g.type ?? "–"], ["Assignor", label(g.assignor || "–", 30)],
       ["Coordinator", g.coordinator === null ? "–" : `Broker ${g.coordinator}`]]));
     draw();
   };
-  const view = poll(route, 2000, load, show, notes, figures, lagPlot(route, group),
-    tabs(["groups", group], PARTS, chosen),
+  const view = poll(route, 2000, load, show, notes, figures, lagPlot(route, group), parts,
     panel(null, el("div", { className: "controls" }, filter(route, "Filter by topic or client", rows, draw)), rows.element));
   return [heading([["groups"], "Groups"], label(group, 80), ...tools), view];
 }

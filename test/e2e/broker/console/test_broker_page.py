@@ -9,8 +9,10 @@ import kwire
 import page_steps
 import pytest
 from administer import acl_entry, placed_topic
+from coordinators import coordinator
 from page_steps import ENTER, ESCAPE, EVIL, column, fill, go, log_in, look, see, text_of
 from scene import staged
+from streams_member import StreamsMember, counting, settle
 
 TOPIC, BROKER, READ, ALLOW = 2, 4, 3, 3
 page, shared, scene = page_steps.page, page_steps.shared, page_steps.scene
@@ -174,6 +176,27 @@ def test_a_lagging_group_is_found_and_reset(scene, page):
     assert scene.committed(name, "work") == 100
     go(page, "#/topics/work/groups")
     see(page, "calm")
+
+
+def test_a_streams_group_shows_its_tasks_and_what_it_lacks(scene, page):
+    node = coordinator(scene.cluster, "app")
+    member = StreamsMember(node.ask, "app", EVIL, counting("app", ["clicks"]),
+                           user_endpoint={"host": EVIL, "port": 1}).beat()
+    go(page, "#/groups/app")
+    see(page, "the source topic clicks does not exist")
+    page.press("Topology", ".tabs")
+    see(page, "missing", "tbody")
+    assert column(page, 3) == ["source", "repartition-sink", "repartition-source", "changelog"]
+    look(page, "streams-topology")
+    scene.create(["clicks"], partitions=2)
+    settle([member], 4)
+    page.press("Tasks", ".tabs")
+    see(page, "0_0, 0_1, 1_0, 1_1", "tbody")
+    look(page, "streams-tasks")
+    member.leave()
+    page.press("Reset offsets")
+    page.press("Preview")
+    see(page, "state stores are not reset", "dialog")
 
 
 def test_events_and_traffic_stay_text(scene, page):

@@ -357,22 +357,6 @@ def test_hidden_topics_leave_the_others_visible(make_broker):
         assert "acl" in sh.fails(1, "group", *args).lower()
 
 
-@pytest.mark.long
-def test_a_streams_group(kafka4):
-    sh, name = Shell(kafka4.address), "g-streams"
-    reset = "group", "reset", name, "-t", name, "--to-offset", "3", "--execute"
-    with player(kafka4.port) as p:
-        fill(p, name)
-        commit(p, name, name, [1, 2])
-        assert p.conn().streams_heartbeat(name, name, 0) == 0
-        for g in describe(sh, name), listed(sh)[name]:
-            assert (g["type"], g["member_count"], g["lag"]) == ("streams", None, 17)
-        assert "has members" in sh.fails(1, *reset)
-        assert p.conn().streams_heartbeat(name, name, -1) == 0
-    sh.ok(*reset)
-    assert describe(sh, name)["lag"] == 14
-
-
 # ---- transactions
 
 

@@ -80,11 +80,44 @@ static void the_lag_counts_only_what_is_known(void **state)
     arena_fini(&t.mem);
 }
 
+static void tasks_read_only_partitions_that_exist(void **state)
+{
+    (void)state;
+    struct ktask t = {0};
+    struct slice sources[] = {SLICE_LIT("narrow"), SLICE_LIT("unknown"), SLICE_LIT("wide")};
+    struct streams_group_describe_response_subtopology part = {
+        .subtopology_id = SLICE_LIT("0"), .source_topics = sources, .source_topics_n = 3};
+    struct streams_group_describe_response_topology topology = {0, &part, 1};
+    struct streams_task_ids tasks[] = {{SLICE_LIT("0"), (int32_t[]){3, 0, 2}, 3},
+                                       {SLICE_LIT("other"), (int32_t[]){0}, 1}};
+    struct streams_group_describe_response_member member = {.assignment = {tasks, 2}};
+    struct streams_group_describe_response_group r = {
+        .topology = &topology, .members = &member, .members_n = 1};
+    struct kmanage_group g = {0};
+    kgroup_view_streams(&t, &g, &r);
+    const struct ktopology_topic counts[] = {{sources[0], .partitions = 2},
+                                             {sources[2], .partitions = 4}};
+    ktopology_count(g.topology, counts, 2);
+
+    int64_t budget = 2;
+    assert_false(kgroup_view_tasks(&t, &g, &budget));
+    budget = 3;
+    assert_true(kgroup_view_tasks(&t, &g, &budget));
+    assert_int_equal(budget, 0);
+    assert_int_equal(g.members->assigned_n, 3);
+    assert_int_equal(g.members->assigned[0].partitions[0], 0);
+    for (int32_t i = 0; i < 3; i++) {
+        assert_int_equal(g.members->assigned[i].partitions_n, i == 0 ? 1 : 3);
+    }
+    arena_fini(&t.mem);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_damaged_assignment_is_unknown),
         cmocka_unit_test(the_lag_counts_only_what_is_known),
+        cmocka_unit_test(tasks_read_only_partitions_that_exist),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,7 +39,7 @@ static int responses;
 static struct slice fitting_text(const char *field, int32_t i)
 {
     static const struct slice states[] = {SLICE_LIT("Empty"), SLICE_LIT("Stable"),
-                                          SLICE_LIT("Dead")};
+                                          SLICE_LIT("Dead"), SLICE_LIT("NotReady")};
     static const struct slice types[] = {SLICE_LIT("classic"), SLICE_LIT("consumer"),
                                          SLICE_LIT("share"), SLICE_LIT("streams")};
     return strcmp(field, "group_state") == 0     ? PICK(states)
@@ -94,6 +94,10 @@ static void make_up(const struct kmsg_struct *type, uint8_t *msg, int32_t i, str
             make_up_value(f, v + size, 1, mem);
         } else if (!f->maybe) {
             make_up_value(f, msg + f->at, i, mem);
+        } else if (rng_chance(&rng, 3, 4)) {
+            void *v = arena_zalloc(mem, kmsg_element_size(f));
+            make_up_value(f, v, i, mem);
+            memcpy(msg + f->at, &v, sizeof(v));
         }
     }
 }
@@ -172,6 +176,8 @@ static void spoil(const struct kmsg_struct *type, uint8_t *msg, struct arena *me
             spoil_list(f, kmsg_array(msg, f), mem);
         } else if (!f->maybe) {
             spoil_value(f, msg + f->at, mem);
+        } else if (*(void **)(msg + f->at)) {
+            spoil_value(f, *(void **)(msg + f->at), mem);
         }
     }
 }
