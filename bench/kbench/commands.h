@@ -9,6 +9,7 @@ void produce_run(const struct options *o);
 void consume_run(const struct options *o);
 void transact_run(const struct options *o);
 void group_run(const struct options *o);
+void streams_run(const struct options *o);
 void share_run(const struct options *o);
 void segments_run(const struct options *o);
 void bare_run(const struct options *o);

@@ -3,25 +3,19 @@
 // `kbench group`: the members of one group with the consumer protocol, each on its own connection.
 // The last few join one at a time, and each such join counts as a request. It ends when the group
 // has settled: all members have the same epoch, and own all partitions in even shares.
-//
-// The members do not wait for their heartbeat interval, which would hide the broker's own time. In
-// a round each sends one heartbeat, and acknowledges a new assignment at once, as clients do.
 #include <unistd.h>
 
 #include "commands.h"
 #include "fatal.h"
-#include "link.h"
 #include "report.h"
-#include "request.h"
+#include "rounds.h"
 
 enum { VERSION = 1, JOINS_MAX = 10, TOPICS_MAX = 100, LEAVE_EPOCH = -1 };
-enum { REBALANCE_TIMEOUT_MS = 300000, RESPONSE_MEMORY_MAX = 16 << 20, RETRY_US = 10000 };
+enum { REBALANCE_TIMEOUT_MS = 300000 };
 
 struct member {
-    struct link link;
     struct slice id;
     int32_t epoch;
-    bool waits;        // for a response
     bool acknowledges; // its next heartbeat lists what it owns
     struct arena mem;  // of `owned`
     struct consumer_group_heartbeat_request_topic_partition *owned;
@@ -29,16 +23,14 @@ struct member {
 };
 
 struct group {
+    struct rounds rounds; // first
     const struct options *o;
-    struct arena mem, scratch;
-    struct buf out;
+    struct arena mem;
     struct slice id, topics[TOPICS_MAX];
     struct kmsg_uuid topic_ids[TOPICS_MAX]; // in the order in which they were first assigned
     int32_t topics_n, topic_ids_n;
     bool *is_owned; // by the index in topic_ids, and the partition
     struct member *members;
-    int n;            // that have joined
-    bool was_refused; // in this round
 };
 
 static bool *partitions_of(struct group *g, const struct kmsg_uuid *topic_id)
@@ -88,9 +80,11 @@ static void take(struct group *g, struct member *m,
     m->acknowledges = true;
 }
 
-static void send_heartbeat(struct group *g, struct member *m)
+static void send_heartbeat(struct rounds *r, int i)
 {
     static struct consumer_group_heartbeat_request_topic_partition none;
+    struct group *g = (struct group *)r;
+    struct member *m = &g->members[i];
     struct consumer_group_heartbeat_request q = {.group_id = g->id,
                                                  .member_id = m->id,
                                                  .member_epoch = m->epoch,
@@ -104,65 +98,32 @@ static void send_heartbeat(struct group *g, struct member *m)
         q.topic_partitions = m->owned;
         q.topic_partitions_n = m->owned_n;
     }
-    buf_clear(&g->out);
-    request_encode(&g->out, KAPI_consumer_group_heartbeat, VERSION, &q);
-    link_send(&m->link, buf_slice(&g->out));
-    m->waits = true;
+    rounds_send(r, i, &q);
     m->acknowledges = false;
 }
 
-// Sends the next heartbeat if the member has more to say.
-static void await_response(struct group *g, struct member *m)
+static void receive(struct rounds *r, int i)
 {
-    struct consumer_group_heartbeat_response r;
-    struct kin in = kin_of(link_await(&m->link));
-    kin_take(&in, 4 + 4 + 1); // length, correlation id, no tagged fields
-    arena_reset(&g->scratch);
-    kmsg_decode(&in, kapi_response_form(kapi_find(KAPI_consumer_group_heartbeat), VERSION),
-                RESPONSE_MEMORY_MAX, &g->scratch, &r);
-    if (in.err) {
-        fatal("a response to ConsumerGroupHeartbeat is malformed");
-    }
-    m->waits = false;
-    if (r.error_code == KERR_COORDINATOR_LOAD_IN_PROGRESS || r.error_code == KERR_NOT_COORDINATOR ||
-        r.error_code == KERR_COORDINATOR_NOT_AVAILABLE) {
+    struct group *g = (struct group *)r;
+    struct member *m = &g->members[i];
+    struct consumer_group_heartbeat_response a;
+    rounds_await(r, i, &a);
+    if (!rounds_is_accepted(r, a.error_code, "ConsumerGroupHeartbeat")) {
         m->acknowledges = true;
-        g->was_refused = true;
-        return; // the next round tries again
+        return;
     }
-    fatal_if_refused(r.error_code, "ConsumerGroupHeartbeat");
-    m->epoch = r.member_epoch;
-    if (r.assignment && m->epoch > 0) {
-        take(g, m, r.assignment);
-        send_heartbeat(g, m);
+    m->epoch = a.member_epoch;
+    if (a.assignment && m->epoch > 0) {
+        take(g, m, a.assignment);
+        send_heartbeat(r, i);
     }
 }
 
-// A round of the members from `first` on.
-static void run_round(struct group *g, int first)
+static bool has_settled(struct rounds *r)
 {
-    for (int i = first; i < g->n; i++) {
-        send_heartbeat(g, &g->members[i]);
-    }
-    for (bool waits = true; waits;) {
-        waits = false;
-        for (struct member *m = g->members + first; m < g->members + g->n; m++) {
-            if (m->waits) {
-                await_response(g, m);
-                waits |= m->waits;
-            }
-        }
-    }
-    if (g->was_refused) {
-        g->was_refused = false;
-        usleep(RETRY_US);
-    }
-}
-
-static bool has_settled(const struct group *g)
-{
-    int all = g->topics_n * g->o->partitions, least = all / g->n;
-    for (const struct member *m = g->members; m < g->members + g->n; m++) {
+    const struct group *g = (struct group *)r;
+    int all = g->topics_n * g->o->partitions, least = all / r->n;
+    for (const struct member *m = g->members; m < g->members + r->n; m++) {
         if (m->epoch != g->members->epoch || m->partitions_n < least ||
             m->partitions_n > least + 1) {
             return false;
@@ -172,21 +133,11 @@ static bool has_settled(const struct group *g)
     return all == 0;
 }
 
-static void grow_to(struct group *g, int n)
-{
-    int64_t deadline_ns = report_now_ns() + (int64_t)LINK_PATIENCE_MS * 1000000;
-    int first = g->n;
-    g->n = n;
-    for (run_round(g, first); !has_settled(g); run_round(g, 0)) {
-        if (report_now_ns() > deadline_ns) {
-            fatal("the group does not settle in %d s", LINK_PATIENCE_MS / 1000);
-        }
-    }
-}
-
 static void init(struct group *g, const struct options *o)
 {
-    *g = (struct group){.o = o};
+    *g = (struct group){
+        .rounds = {KAPI_consumer_group_heartbeat, VERSION, send_heartbeat, receive, has_settled},
+        .o = o};
     g->id = slice_str(arena_fmt(&g->mem, "kbench-%d", (int)getpid()));
     for (const char *at = o->topic; *at; at += *at == ',') {
         if (g->topics_n == TOPICS_MAX) {
@@ -201,31 +152,30 @@ static void init(struct group *g, const struct options *o)
     g->is_owned = arena_zalloc(&g->mem, (size_t)g->topics_n * (size_t)o->partitions);
     g->members = arena_zalloc(&g->mem, (size_t)o->connections * sizeof(*g->members));
     for (int i = 0; i < o->connections; i++) {
-        link_dial(&g->members[i].link, o->ports.v[0], o->tls);
         g->members[i].id = slice_str(arena_fmt(&g->mem, "member-%015d", i));
     }
+    rounds_init(&g->rounds, o);
 }
 
 void group_run(const struct options *o)
 {
     static struct report report;
     static struct group g;
+    struct rounds *r = &g.rounds;
     init(&g, o);
-    grow_to(&g, o->connections > JOINS_MAX ? o->connections - JOINS_MAX : 1);
+    rounds_grow_to(r, o->connections > JOINS_MAX ? o->connections - JOINS_MAX : 1);
     report_begin(&report, o);
-    for (; g.n < o->connections; report.requests++) {
-        grow_to(&g, g.n + 1);
+    for (; r->n < o->connections; report.requests++) {
+        rounds_grow_to(r, r->n + 1);
     }
     report_end(&report, o);
-    for (int i = 0; i < g.n; i++) {
+    for (int i = 0; i < r->n; i++) {
         g.members[i].epoch = LEAVE_EPOCH;
     }
-    run_round(&g, 0);
-    for (int i = 0; i < g.n; i++) {
-        link_fini(&g.members[i].link);
+    rounds_run(r, 0);
+    for (int i = 0; i < r->n; i++) {
         arena_fini(&g.members[i].mem);
     }
+    rounds_fini(r);
     arena_fini(&g.mem);
-    arena_fini(&g.scratch);
-    buf_fini(&g.out);
 }

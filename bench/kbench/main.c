@@ -10,7 +10,8 @@
 #include "fatal.h"
 
 static const char usage[] =
-    "usage: kbench produce|consume|transact|group|share|segments|bare|node --port N [OPTION ...]\n"
+    "usage: kbench produce|consume|transact|group|streams|share|segments|bare|node --port N\n"
+    "              [OPTION ...]\n"
     "\n"
     "A load prints the line \"measuring\" after its warm-up, and one line of JSON at its end.\n"
     "  --port N          on 127.0.0.1; if repeated, the leaders of the partitions in turn\n"
@@ -33,6 +34,9 @@ static const char usage[] =
     "group, with the consumer protocol:\n"
     "  --topic A,B,...   existing topics, each with --partitions\n"
     "  --connections N   its members\n"
+    "streams, whose --topic has a changelog TOPIC-changelog:\n"
+    "  --connections N   the members of the group\n"
+    "  --joins N         so many join one at a time, and only those are measured (0)\n"
     "share, which counts accepted records as requests:\n"
     "  --connections N   the members, a multiple of the partitions\n"
     "  --megabytes N     that the topic has, in records of --size bytes\n"
@@ -84,6 +88,7 @@ static const struct flag {
     {"--tail", .on = &options.tail},
     {"--topic-id", .text = &options.topic_id},
     {"--segments", .number = &options.segments, .max = INT32_MAX},
+    {"--joins", .number = &options.joins, .max = INT32_MAX},
     {"--dir", .text = &options.dir},
     {"--follower", .list = &options.followers, .min = 1, .max = UINT16_MAX},
     {"--tls-port", .number = &options.tls_port, .min = 1, .max = UINT16_MAX},
@@ -96,9 +101,11 @@ static const struct command {
     const char *name;
     void (*run)(const struct options *o);
 } commands[] = {
-    {"produce", produce_run}, {"consume", consume_run},   {"transact", transact_run},
-    {"group", group_run},     {"share", share_run},       {"bare", bare_run},
-    {"node", node_run},       {"segments", segments_run}, {0},
+    {"produce", produce_run},   {"consume", consume_run},
+    {"transact", transact_run}, {"group", group_run},
+    {"share", share_run},       {"bare", bare_run},
+    {"node", node_run},         {"segments", segments_run},
+    {"streams", streams_run},   {0},
 };
 
 static int parse_number(const struct flag *f, const char *text)
