@@ -2,20 +2,13 @@
 """Restore points as a whole: when they are written, what they cost, that each is one cut of the
 cluster, and when their records leave the bucket."""
 import collections
-import contextlib
 import datetime
-import os
-import subprocess
-import tempfile
 
-import kafka_java
 import kclient
 import kshell
 import pytest
 import releases
 import stores
-import timeouts
-from kafka_java import BACKGROUND_JAVA, RELEASE_4, class_path
 from points import (
     COMPACTED,
     OFFLINE,
@@ -33,6 +26,7 @@ from points import (
     wait_all_saved,
     wait_saved,
 )
+from streams_app import WORDS, Application
 from tiered import Log, TieredCluster
 
 KEEPS_ALL = {**COMPACTED, "min.compaction.lag.ms": 1 << 40}
@@ -158,66 +152,34 @@ def test_no_offset_is_ahead_of_output_whose_upload_fails(tmp_path):
         assert kclient.Client(new.brokers).committed("job", "inputs") == 2
 
 
-@contextlib.contextmanager
-def counter(c, writes):
-    """Runs java4/Counter.java, with an empty state."""
-    state = tempfile.mkdtemp(dir=c.directory)
-    argv = [*BACKGROUND_JAVA, f"-Djava.io.tmpdir={state}",
-            "-cp", f"{class_path(RELEASE_4)}:{class_path('streams')}",
-            os.path.join(kafka_java.HERE, "java4", "Counter.java"), c.addresses, state, str(writes)]
-    with open(c.directory / "counter.log", "wb") as log, subprocess.Popen(
-            argv, stdout=log, stderr=log) as process:
-        try:
-            yield
-        finally:
-            process.kill()
-
-
-def committed_lines(c, topic):
-    return shell(c).ok("consume", topic, "--committed", "-K", " ").splitlines()
-
-
-def wait_counted(c, count):
-    c.wait(lambda: len(committed_lines(c, "totals")) >= count,
-           lambda: (c.directory / "counter.log").read_text()[-3000:])
-
-
-def check_counts(c):
-    """Each word is counted as often as it occurs, and no count is written twice."""
-    words = collections.Counter(line.split()[1] for line in committed_lines(c, "words"))
-    assert words.total() >= 1000
-    with counter(c, writes=False):
-        shell(c).ok("produce", "words", "-K", " ", input="".join(f"{n} last\n" for n in range(30)))
-        words["last"] = 30
-        with timeouts.verdict():
-            wait_counted(c, words.total())
-    totals = collections.defaultdict(list)
-    for word, count in map(str.split, committed_lines(c, "totals")):
-        totals[word].append(int(count))
-    assert totals == {word: list(range(1, count + 1)) for word, count in words.items()}
-
-
 @pytest.mark.long
-@pytest.mark.parametrize("disaster", ["total_loss", "deletion"])
-def test_a_streams_application_has_exact_counts_after_a_restore(tmp_path, disaster):
+@pytest.mark.parametrize(("disaster", "protocol"), [("total_loss", "classic"),
+                                                    ("deletion", "classic"),
+                                                    ("total_loss", "streams")])
+def test_a_streams_application_has_exact_counts_after_a_restore(tmp_path, disaster, protocol):
     settings = {"remote.log.backup.max.lag.ms": 1000, "log.remote.backup.enable": "true",
                 "default.replication.factor": 3, "auto.create.topics.enable": "false"}
-    with TieredCluster(tmp_path, properties=settings) as c:
-        shell(c.start().wait_brokers_known()).ok("topic", "create", "words", "totals",
-                                                 "--partitions", 3)
-        with counter(c, writes=True):
-            wait_counted(c, 1000)
-            wait_all_saved(c)
-            wait_counted(c, len(committed_lines(c, "totals")) + 500)
-            moment = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
-            if disaster == "deletion":
-                shell(c).ok("topic", "delete", "words", "--yes")
-                c.wait(lambda: not saved(Log(c, "words")), "a point without the topic")
-            c.kill()
+    with (TieredCluster(tmp_path, properties=settings) as c,
+          Application(c.start().wait_brokers_known(), protocol) as app):
+        app.create_topics().add("before")
+        app.write()
+        app.wait_counted(collections.Counter(WORDS * 150), "at first")
+        wait_all_saved(c)
+        app.wait_counted(app.words() + collections.Counter(WORDS * 70), "after a point")
+        moment = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
+        if disaster == "deletion":
+            shell(c).ok("topic", "delete", "words", "--yes")
+            c.wait(lambda: not saved(Log(c, "words")), "a point without the topic")
+        c.kill()
     at = ["--at", moment.replace("+00:00", "Z")] if disaster == "deletion" else []
-    with restored(tmp_path, copy_of(c.store, tmp_path), *at, nodes=3,
-                  **{"default.replication.factor": 3}) as new:
-        check_counts(new)
+    with (restored(tmp_path, copy_of(c.store, tmp_path), *at, nodes=3,
+                   **{"default.replication.factor": 3}) as new,
+          Application(new, protocol) as app):
+        assert app.words().total() >= 1000
+        app.add("after")
+        shell(new).ok("produce", "words", "-K", " ",
+                      input="".join(f"{n} last\n" for n in range(30)))
+        assert app.check_counts()["last"] == 30
 
 
 # ---- when records leave

@@ -256,18 +256,6 @@ class Conn:
         self.send(self.frame(name, version, values))
         return self.answer(name, version)
 
-    def streams_heartbeat(self, group: str, topic: str, epoch: int) -> int:
-        """Returns the error of a StreamsGroupHeartbeat 0, which our tables do not have."""
-        def text(s: str) -> bytes:
-            return varuint(len(s) + 1) + s.encode()
-
-        topology = b"\1\0\0\0\0\2" + text("0") + b"\2" + text(topic) + b"\1" * 5 + bytes(2)
-        self.send(struct.pack(">hhihb", 88, 0, 0, -1, 0) + text(group) + text("m") +
-                  struct.pack(">iibbi", epoch, 0, 0, 0, 30000) +
-                  (topology + b"\1\1\1" if epoch == 0 else b"\xff" + bytes(3)) +
-                  text("p") + b"\xff" + bytes(5))
-        return int.from_bytes(self.receive()[9:11], "big", signed=True)
-
 
 def ask(port, name, version=0, /, host="127.0.0.1", **values):
     """Sends one request on a connection of its own, and returns the response."""
