@@ -12,6 +12,8 @@ enum {
     VERSION_PENDING_UPLOAD = 11
 };
 
+enum { OLD_OFFSETS_MAX = 3 }; // see add_old_offsets()
+
 // The operations of a request: one task for the logs that are only on the disk, and a search for
 // each of the others.
 struct lookups {
@@ -49,8 +51,9 @@ static int16_t check_latest(const struct krequest *r, const struct kpart *core)
                                                     : KERR_LEADER_NOT_AVAILABLE;
 }
 
-// If nothing is found, the error that `to` already has stays.
-static void put_found(struct krequest *r, int64_t wanted, int16_t error,
+// If nothing is found, the error that `to` already has stays. Clients of version 0 expect the end
+// of the log for a time after all records.
+static void put_found(struct krequest *r, int64_t wanted, int64_t limit, int16_t error,
                       struct plog_timestamp_offset found,
                       struct list_offsets_response_partition *to)
 {
@@ -59,9 +62,9 @@ static void put_found(struct krequest *r, int64_t wanted, int16_t error,
     to->leader_epoch = found.leader_epoch;
     // The start and the end of a log have no timestamp.
     to->timestamp = wanted == PLOG_LATEST || wanted == PLOG_EARLIEST ? -1 : found.timestamp_ms;
-    if (r->head.version == 0 && !error && to->offset >= 0) {
-        to->old_style_offsets = arena_alloc(&r->mem, sizeof(int64_t));
-        to->old_style_offsets[0] = to->offset;
+    if (r->head.version == 0 && !to->error_code) {
+        to->old_style_offsets = arena_alloc(&r->mem, OLD_OFFSETS_MAX * sizeof(int64_t));
+        to->old_style_offsets[0] = to->offset >= 0 ? to->offset : limit;
         to->old_style_offsets_n = 1;
     }
 }
@@ -69,14 +72,43 @@ static void put_found(struct krequest *r, int64_t wanted, int16_t error,
 static void put_result(struct krequest *r, struct kwork *w, void *item)
 {
     kreplica_on_work(w, 0);
-    put_found(r, w->time.wanted, w->error, w->time.out, item);
+    put_found(r, w->time.wanted, w->time.limit, w->error, w->time.out, item);
+}
+
+// In version 0 a client can ask for the beginnings of earlier segments, too. Some take the lowest
+// for the start of the log. They get those of the last segment and of the log.
+static void add_old_offsets(const struct khandlers *h,
+                            const struct list_offsets_request_topic *from,
+                            struct list_offsets_response_topic *out)
+{
+    const struct ktopic *t = ktopics_get(&h->meta->topics, from->name);
+    for (int32_t k = 0; k < from->partitions_n; k++) {
+        struct list_offsets_response_partition *to = &out->partitions[k];
+        int32_t *n = &to->old_style_offsets_n;
+        int16_t error;
+        const struct kreplica *at = *n ? kreplica_find_open(t, to->partition_index, &error) : NULL;
+        for (int i = 1; at && i < OLD_OFFSETS_MAX && *n < from->partitions[k].max_num_offsets;
+             i++) {
+            int64_t start = kreplica_start(at), base = at->log.state.active_base;
+            int64_t offset = i == 1 && base > start ? base : start;
+            if (offset < to->old_style_offsets[*n - 1]) {
+                to->old_style_offsets[(*n)++] = offset;
+            }
+        }
+    }
 }
 
 static void end_one(struct lookups *all)
 {
-    if (--all->running == 0) {
-        krequest_respond(all->request, all->response);
+    struct krequest *r = all->request;
+    const struct list_offsets_request *q = r->msg;
+    if (--all->running) {
+        return;
     }
+    for (int32_t i = 0; r->head.version == 0 && i < q->topics_n; i++) {
+        add_old_offsets(r->handlers, &q->topics[i], &all->response->topics[i]);
+    }
+    krequest_respond(r, all->response);
 }
 
 static void on_task(struct klog_task *t)
@@ -87,7 +119,8 @@ static void on_task(struct klog_task *t)
 static void on_search(struct ksearch *s)
 {
     struct lookups *all = s->owner;
-    put_found(all->request, s->wanted, s->error, s->found, ((struct tiered_lookup *)s)->to);
+    put_found(all->request, s->wanted, s->limit, s->error, s->found,
+              ((struct tiered_lookup *)s)->to);
     end_one(all);
 }
 
@@ -109,7 +142,7 @@ static void begin_lookup(struct lookups *all, struct kreplica *at, int64_t time,
     } else if (time == PLOG_EARLIEST && q->replica_id < 0 && start > at->core.log.start) {
         struct plog_timestamp_offset found = {.offset = start,
                                               .leader_epoch = plog_epochs_at(&at->epochs, start)};
-        put_found(r, time, KERR_NONE, found, to);
+        put_found(r, time, limit, KERR_NONE, found, to);
     } else if (time >= KSEARCH_LOCAL_START) {
         time = time == KSEARCH_LOCAL_START ? PLOG_EARLIEST : time;
         klog_task_add(all->task,
