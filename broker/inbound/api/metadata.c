@@ -68,7 +68,8 @@ static void put_offline(struct krequest *r, const struct ktopic_partition *of,
                         const struct kcluster_partition *state,
                         struct metadata_response_partition *p)
 {
-    if (state->isr_n == state->replicas_n && !p->error_code && !state->dirs) {
+    if (state->isr_n == state->replicas_n && !p->error_code && !state->dirs &&
+        of->state != KREPLICA_OFFLINE) {
         return;
     }
     for (int32_t i = 0; i < state->replicas_n; i++) {
@@ -98,12 +99,16 @@ static void keep_reachable(const struct khandlers *h, struct krequest *r, int32_
 }
 
 // A new log or a new role takes a moment, in which clients retry. The recovery of a log after a
-// start can take long.
+// start can take long. A failed replica stays the leader until its successor is elected, as in the
+// metadata of the other brokers.
 static bool is_available(const struct ktopic *t, int32_t index)
 {
     const struct kreplica *p = t->replicas[index];
     bool recovers =
         (t->image->partitions[index].before_start || p->is_initial) && !p->log.state.segments;
+    if (p->state == KREPLICA_CLOSING || p->state == KREPLICA_OFFLINE) {
+        return kleaders_latest(t, index)->isr_n > 1;
+    }
     return p->state == KREPLICA_OPEN || (p->state == KREPLICA_OPENING && !recovers);
 }
 

@@ -248,13 +248,18 @@ static void set_full(bool is_full)
     krig_pass_ms(w.r, 600);
 }
 
-static int32_t count_offline(void)
+static const struct metadata_response_partition *described(void)
 {
     struct metadata_request q = {.topics = &(struct metadata_request_topic){.name = SLICE_LIT("t")},
                                  .topics_n = 1};
     krig_ask(w.r, w.client, KAPI_metadata, 9, 1, &q);
     const struct metadata_response *a = krig_answer(w.r, w.client, KAPI_metadata, 9, 1);
-    return a->topics->partitions->offline_replicas_n;
+    return a->topics->partitions;
+}
+
+static int32_t count_offline(void)
+{
+    return described()->offline_replicas_n;
 }
 
 static bool exists(const char *path)
@@ -743,6 +748,8 @@ static void test_a_failed_directory_is_reported(void **state)
         assert_true(!failed_n || c->failed->id[0] == 1);
     }
     assert_int_equal(failed_n, 1);
+    assert_int_equal(described()->leader_id, SELF); // until the election, as other brokers say
+    assert_int_equal(count_offline(), 1);
 }
 
 static void test_a_move_is_reported(void **state)
