@@ -32,8 +32,8 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     mem_free(g);
 }
 
-// Drops the groups that a request has created in vain. A group that has had members has a record,
-// and stays until the next search for expired offsets.
+// Drops the groups that a request has created in vain. A group that has had members or offsets
+// stays until the next search for expired offsets.
 void kgroup_drop_unused(struct kgroup_coord *c)
 {
     for (size_t i = 0; i < c->touched_n; i++) {
@@ -44,7 +44,7 @@ void kgroup_drop_unused(struct kgroup_coord *c)
         g->touched = 0;
         if (kframe_state(&c->frame, g->part->index) == KFRAME_LOADED && g->state == KGROUP_EMPTY &&
             !g->modern && !g->generation && !g->has_record && !g->pending_members.n &&
-            !g->offsets.n && !g->leftovers.n) {
+            !g->offsets.n && !g->had_offsets && !g->leftovers.n) {
             kgroup_drop(c, g);
         }
     }
@@ -59,7 +59,6 @@ struct deletion {
     int32_t item, items_n;
     struct krecords records;
     bool open;
-    bool is_expiry;
 };
 
 static void end(struct deletion *b)
@@ -90,6 +89,7 @@ static void delete_offset(struct deletion *b, struct koffset *o)
     krecords_put_offset(&b->records, koffset_topic(o), koffset_partition(o), NULL,
                         KORIGIN_UNMARKED);
     koffset_drop(b->c, b->g, o);
+    b->g->had_offsets = true;
 }
 
 // Whether the group's tombstones are replayed records.
@@ -125,12 +125,13 @@ static void delete_group(struct deletion *b)
     kgroup_drop(b->c, b->g);
 }
 
-// A group without members lives as long as it has offsets. A consumer group lives until the next
-// search for expired offsets, and a share group until it is deleted. Kafka: cleanupGroupMetadata
+// A group without members and offsets ends only at a search for expired offsets, so a script can
+// delete its offsets and then the group. A share group lives until it is deleted.
+// Kafka: cleanupGroupMetadata
 static void end_or_delete_group(struct deletion *b)
 {
     const struct kgroup *g = b->g;
-    bool may = g->modern ? b->is_expiry && !kgroup_ops(g)->delete_empty && !kgroup_members(g)
+    bool may = g->modern ? !kgroup_ops(g)->delete_empty && !kgroup_members(g)
                          : g->state == KGROUP_EMPTY && !g->pending_members.n;
     if (may && !g->offsets.n && can_delete(g)) {
         delete_group(b);
@@ -254,7 +255,7 @@ void kgroup_on_offset_delete(struct kgroup_coord *c, const struct kcoord_request
         }
     }
     ksubscription_fini(&s);
-    end_or_delete_group(&b);
+    end(&b);
     kwaiter_end_if_done(&c->frame, t);
 }
 
@@ -287,7 +288,7 @@ void kdelete_topic(struct kgroup_coord *c, struct slice topic, const struct kmsg
         while (i < n && all[i]->group == b.g) {
             delete_offset(&b, all[i++]);
         }
-        end_or_delete_group(&b);
+        end(&b);
     }
     mem_free((void *)all);
 }
@@ -364,7 +365,7 @@ void kdelete_expired(struct kgroup_coord *c)
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {
         next = TAILQ_NEXT(g, link);
-        struct deletion b = {.c = c, .g = g, .is_expiry = true};
+        struct deletion b = {.c = c, .g = g};
         remove_expired(&b);
         end_or_delete_group(&b);
     }

@@ -53,8 +53,9 @@ struct kgroup {
     enum kgroup_state state; // of a classic group
     struct kmodern *modern;  // NULL in a classic group. Otherwise the classic fields are empty
     int32_t generation;
-    bool has_record;            // of a classic group, even though its generation may be 0
-    int64_t since_ms;           // of the last change of state; -1 if an old record lacks it
+    bool has_record;  // of a classic group, even though its generation may be 0
+    bool had_offsets; // they were deleted, and it stays until the next search for old ones
+    int64_t since_ms; // of the last change of state; -1 if an old record lacks it
     struct slice protocol_type; // null: it has never had members
     struct slice protocol;      // null: none has been selected
     struct kmember *leader;

@@ -100,9 +100,11 @@ static bool check_assignor(struct heartbeat *h)
 static bool check_request(struct heartbeat *h)
 {
     if (!kconsumer_is_on(h->c, &h->config)) {
-        return refuse(h, KERR_UNSUPPORTED_VERSION,
-                      "The consumer protocol is off. It needs the feature group.version, and "
-                      "`consumer` in group.coordinator.rebalance.protocols.");
+        kframe_log(&h->c->frame, LOG_WARN,
+                   "a consumer is refused, because its protocol is off. That needs the feature "
+                   "group.version, and `consumer` in group.coordinator.rebalance.protocols");
+        h->a->error_code = KERR_UNSUPPORTED_VERSION; // clients show a text of their own
+        return false;
     }
     const char *fault = fault_of(h->q, h->r->version);
     if (fault) {
@@ -324,6 +326,7 @@ static void stay(struct heartbeat *h, struct slice id)
         kpattern_refresh(m->subscription->pattern, h->r);
     }
     kmodern_assign(g);
+    int32_t epoch = m->current.epoch;
     bool changed = kmodern_reconcile(m, h->owned.of ? &h->owned : NULL, differs);
     kmodern_renew_session(m, &h->config);
 
@@ -334,8 +337,10 @@ static void stay(struct heartbeat *h, struct slice id)
         is_waiting(m) && interval_ms > WAITING_INTERVAL_MS ? WAITING_INTERVAL_MS : interval_ms;
     // An assignment is repeated until the member confirms it. Kafka repeats it only for a request
     // with all fields, which librdkafka does not send after a heartbeat has timed out.
+    m->epoch_confirms = changed ? m->current.epoch != epoch : m->epoch_confirms;
     m->has_confirmed = h->owned.of ? kmodern_partitions_equal(h->owned, m->current.assigned)
                                    : m->has_confirmed && !changed;
+    m->has_confirmed |= m->epoch_confirms && q->member_epoch == m->current.epoch;
     bool is_full = q->rebalance_timeout_ms != -1 && q->topic_partitions &&
                    (q->subscribed_topic_names || q->subscribed_topic_regex.p);
     if (changed || is_full || !m->has_confirmed) {

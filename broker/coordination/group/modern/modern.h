@@ -101,7 +101,8 @@ struct kmodern_member {
     struct ktimer session;
     struct ktimer deadline; // for a revocation, or for a classic member's JoinGroup or SyncGroup
     size_t bytes;           // as last counted
-    bool has_confirmed;     // it has said that it owns just `assigned`. This is not stored
+    bool has_confirmed;     // it has shown that it knows `assigned`. This is not stored
+    bool epoch_confirms;    // `assigned` has come with a new epoch. Nor is this stored
 };
 
 struct kmodern {

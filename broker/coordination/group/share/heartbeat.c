@@ -57,8 +57,10 @@ static const char *fault_of(const struct share_group_heartbeat_request *q)
 static bool check_request(struct heartbeat *h)
 {
     if (!kshare_is_on(h->c)) {
-        return refuse(h, KERR_UNSUPPORTED_VERSION,
-                      "Share groups are off in this cluster. Raise the feature share.version.");
+        kframe_log(&h->c->frame, LOG_WARN,
+                   "a share consumer is refused, because the feature share.version is off");
+        h->a->error_code = KERR_UNSUPPORTED_VERSION; // clients show a text of their own
+        return false;
     }
     const char *fault = fault_of(h->q);
     if (fault) {

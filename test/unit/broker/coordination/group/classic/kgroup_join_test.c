@@ -72,6 +72,22 @@ static void without_a_delay_the_first_member_is_answered_at_once(void **state)
         {"pass 3000", "A:1 leads A,B; B:1 follows A"}, {"sync A A=x B=y", "A:x"}, \
         {"sync B", "B:y"}
 
+// The log may be slow or lack replicas. A client that gives up leaves no record there.
+static void the_first_join_needs_no_write(void **state)
+{
+    (void)state;
+    kgroup_play(NULL, (struct kgroup_line[]){
+                          {"hold", ""},
+                          {"join A", "A:MEMBER_ID_REQUIRED"},
+                          {"join A", ""},
+                          {"pass 3000", "A:1 leads A"},
+                          {"release", ""},
+                          {"reload", ""},
+                          {"state", "Dead"},
+                          {NULL, NULL},
+                      });
+}
+
 static void a_rejoin_that_changes_nothing_is_answered_from_the_generation(void **state)
 {
     (void)state;
@@ -323,6 +339,7 @@ int main(void)
         cmocka_unit_test(a_group_begins_after_a_delay_that_newcomers_extend),
         cmocka_unit_test(newcomers_extend_the_delay_up_to_the_rebalance_timeout),
         cmocka_unit_test(without_a_delay_the_first_member_is_answered_at_once),
+        cmocka_unit_test(the_first_join_needs_no_write),
         cmocka_unit_test(a_rejoin_that_changes_nothing_is_answered_from_the_generation),
         cmocka_unit_test(who_does_not_join_again_in_time_is_out),
         cmocka_unit_test(protocols_are_chosen_by_votes),

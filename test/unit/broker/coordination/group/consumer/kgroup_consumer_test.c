@@ -94,6 +94,12 @@ static int32_t assigned(const struct consumer_group_heartbeat_response *a)
     return n;
 }
 
+static void assert_unchanged(const struct consumer_group_heartbeat_response *a)
+{
+    assert_int_equal(a->error_code, KERR_NONE);
+    assert_null(a->assignment);
+}
+
 static struct kask *ask_describe(struct kgroup_rig *r)
 {
     struct consumer_group_describe_request q = {&G, 1, false};
@@ -279,7 +285,34 @@ static void test_an_assignment_is_repeated_until_it_is_confirmed(void **state)
     assert_null(beat(r, "b", 3)->assignment);
 }
 
+// A member that uses a new epoch has got the response that had it, and so the assignment.
+static void test_a_new_epoch_confirms_the_assignment_that_came_with_it(void **state)
+{
+    struct kgroup_rig *r = *state;
+    assert_int_equal(assigned(beat(r, "a", 0)), 4);
+    assert_unchanged(beat(r, "a", 2));
+    beat(r, "b", 0);
+    assert_int_equal(assigned(beat(r, "a", 2)), 2);
+    assert_int_equal(assigned(beat(r, "a", 2)), 2); // it keeps its epoch until it has given up two
+}
+
 // ---- time
+
+// Nobody consumes the partitions meanwhile. With the usual interval that would take 5 s.
+static void test_released_partitions_have_a_new_owner_within_500_ms(void **state)
+{
+    struct kgroup_rig *r = *state;
+    r->config.default_assignor = KGROUP_RANGE;
+    beat(r, "a", 0);
+    int32_t pause_ms = beat(r, "b", 0)->heartbeat_interval_ms;
+    assert_int_equal(assigned(beat(r, "a", 2)), 2);
+    report(r, "a", 2, (int32_t[]){0, 1}, 2);
+    assert_in_range(pause_ms, 1, 500);
+    kgroup_rig_pass(r, pause_ms);
+    const struct consumer_group_heartbeat_response *a = beat(r, "b", 3);
+    assert_int_equal(assigned(a), 2);
+    assert_int_equal(a->heartbeat_interval_ms, 5000);
+}
 
 static void test_a_member_that_keeps_partitions_is_removed(void **state)
 {
@@ -434,11 +467,11 @@ static void test_a_pattern_finds_what_its_user_may_describe(void **state)
     assert_int_equal(assigned(beat(r, "a", 1)), 2);
     r->hidden = NULL;
     add_topics(r, "xnew", 1);
-    assert_int_equal(assigned(beat(r, "a", 2)), 2);
+    assert_unchanged(beat(r, "a", 2));
     kgroup_rig_pass(r, 100);
     assert_int_equal(assigned(beat(r, "a", 2)), 3);
     for (int64_t ms = 0; ms < r->set.pattern_refresh_ms; ms += 5000) {
-        assert_int_equal(assigned(beat(r, "a", 3)), 3);
+        assert_unchanged(beat(r, "a", 3));
         kgroup_rig_pass(r, 5000);
     }
     beat(r, "a", 3);
@@ -506,13 +539,14 @@ static void test_a_join_costs_what_it_changes(void **state)
         for (int i = 0; i < MEMBERS; i++) {
             snprintf(id, sizeof(id), "%d", i);
             struct kask *a = send(r, beat_of(id, 0));
+            assert_true(round < 2 || assigned(answer(a)) == 10);
             kgroup_rig_drop(r, &a);
         }
         kgroup_rig_pass(r, 1000);
     }
     assert_true(slice_eq_str(describe(r)->group_state, "Stable"));
     size_t bytes = log_bytes(r);
-    assert_int_equal(assigned(beat(r, "7", describe(r)->group_epoch)), 10);
+    assert_unchanged(beat(r, "7", describe(r)->group_epoch));
     assert_int_equal(log_bytes(r), bytes);
     beat(r, "new", 0);
     assert_string_equal(keys_since(r, bytes), "5 3 7 7 7 7 7 7 7 7 7 7 6 8");
@@ -559,7 +593,7 @@ static void test_what_exceeds_a_limit_is_not_written(void **state)
     assert_non_null(strstr(r->said, "max.message.bytes"));
     assert_int_equal(assigned(beat(r, "b", 0)), 1000);
     kgroup_rig_topic(r, "t", 1, 1000000);
-    assert_int_equal(assigned(beat(r, "b", 3)), 1000);
+    assert_unchanged(beat(r, "b", 3));
     assert_non_null(strstr(r->said, "GROUP_MEMBERS_BYTES"));
     assert_true(slice_eq_str(describe(r)->group_state, "Assigning"));
 
@@ -851,6 +885,8 @@ int main(void)
         TEST(test_records_have_the_order_that_kafka_needs),
         TEST(test_a_member_record_says_that_it_is_not_classic),
         TEST(test_an_assignment_is_repeated_until_it_is_confirmed),
+        TEST(test_a_new_epoch_confirms_the_assignment_that_came_with_it),
+        TEST(test_released_partitions_have_a_new_owner_within_500_ms),
         TEST(test_a_member_that_keeps_partitions_is_removed),
         TEST(test_members_that_expire_together_cost_one_epoch),
         TEST(test_targets_keep_their_interval),

@@ -200,6 +200,29 @@ static void groups_and_offsets_are_deleted_on_demand(void **state)
                       });
 }
 
+static void a_group_can_be_deleted_after_its_last_offset(void **state)
+{
+    (void)state;
+    kgroup_play(NULL, (struct kgroup_line[]){
+                          {"commit - t/0=1", "ok"},
+                          {"drop t/0", "t/0=ok"},
+                          {"delete g", "ok"},
+                          {"state", "Dead"},
+                          {"join A v=3", ""},
+                          {"pass 3000", "A:1 leads A"},
+                          {"sync A", "A:"},
+                          {"commit A t/0=1", "A:ok"},
+                          {"leave A", "A:ok"},
+                          {"drop t/0", "t/0=ok"},
+                          {"delete g", "ok"},
+                          {"commit - t/0=1", "ok"},
+                          {"drop t/0", "t/0=ok"},
+                          {"pass 600000", ""},
+                          {"delete g", "GROUP_ID_NOT_FOUND"},
+                          {NULL, NULL},
+                      });
+}
+
 static void offsets_expire_when_they_are_of_no_use(void **state)
 {
     (void)state;
@@ -248,6 +271,8 @@ static void a_deleted_topic_takes_its_offsets_with_it(void **state)
                           {"fetch *", "s/0=4 tt/0=3"},
                           {"topic_gone s", ""},
                           {"topic_gone tt", ""},
+                          {"state", "Empty"},
+                          {"pass 600000", ""},
                           {"state", "Dead"},
                           {NULL, NULL},
                       });
@@ -419,6 +444,7 @@ int main(void)
         cmocka_unit_test(a_commit_that_was_under_way_does_not_bring_an_offset_back),
         cmocka_unit_test(the_later_commit_holds_whatever_ends_first),
         cmocka_unit_test(groups_and_offsets_are_deleted_on_demand),
+        cmocka_unit_test(a_group_can_be_deleted_after_its_last_offset),
         cmocka_unit_test(offsets_expire_when_they_are_of_no_use),
         cmocka_unit_test(a_deleted_topic_takes_its_offsets_with_it),
         cmocka_unit_test(commits_are_answered_partition_by_partition),
