@@ -70,6 +70,15 @@ def test_librdkafka_reads_both_tiers(tier, codec):
     assert consume(node, log.topic, *quick, "-o", 777, "-c", 1) == f"777 {777**7:x}\n"
 
 
+def test_small_fetches_share_the_requests_to_the_store(tier):
+    log = tier.topic("shared").fill(25)
+    fetches = log.wait_offloaded()
+    before = len(log.requests("GET", ".log"))
+    for offset in range(fetches):
+        assert log.records[offset] in log.first_records(offset, limit=1)["records"]
+    assert 0 < len(log.requests("GET", ".log")) - before <= fetches / 2
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("version", [0, 2, 4, 12])
 def test_old_versions_of_fetch(tier, version):

@@ -50,6 +50,21 @@ static void begin(struct world *w)
     assert_int_equal(w->id, 5000);
 }
 
+// The broker has asked for ids at its start, and the controller does not respond afterwards.
+static void test_the_first_producer_needs_no_controller(void **state)
+{
+    (void)state;
+    struct world w = {.r = krig_new("")};
+    w.c = krig_connect(w.r);
+    assert_int_equal(w.r->asks[0]->type, KCLUSTER_PRODUCER_IDS);
+    krig_answer_ask(w.r, 0, 5000);
+    struct init_producer_id_request q = {.producer_id = -1, .producer_epoch = -1};
+    const struct init_producer_id_response *a = ASK(&w, init_producer_id, 4, &q);
+    assert_int_equal(a->error_code, KERR_NONE);
+    assert_int_equal(a->producer_id, 5000);
+    krig_free(&w.r);
+}
+
 static int16_t add(struct world *w, const char *topic)
 {
     int32_t zero = 0;
@@ -534,6 +549,7 @@ static void test_old_protocols_have_no_topic_ids(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_first_producer_needs_no_controller),
         cmocka_unit_test(test_records_appear_with_the_commit),
         cmocka_unit_test(test_aborted_records_are_named),
         cmocka_unit_test(test_an_old_producer_is_fenced),

@@ -107,8 +107,9 @@ static void test_a_follower_checks_the_epoch_first_and_answers_tools(void **stat
     assert_int_equal(list_latest(2, -1, 2), -KERR_UNKNOWN_LEADER_EPOCH);
 }
 
-// Fetches from a broker that does not lead, and returns the preferred replica.
-static int32_t fetch_in_vain(int32_t id, int16_t version)
+// As a consumer that names no leader epoch.
+static const struct fetch_response_partition *fetch_in_rack(int32_t id, int16_t version,
+                                                            const char *rack)
 {
     struct fetch_request_partition p = {
         .current_leader_epoch = -1, .last_fetched_epoch = -1, .partition_max_bytes = 1 << 20};
@@ -119,12 +120,34 @@ static int32_t fetch_in_vain(int32_t id, int16_t version)
                               .session_epoch = -1,
                               .topics = &t,
                               .topics_n = 1,
-                              .rack_id = SLICE_LIT(""),
+                              .rack_id = slice_str(rack),
                               .replica_state = {-1, -1}};
     krig_ask(w.r[id], w.client[id], KAPI_fetch, version, 6, &q);
     const struct fetch_response *a = krig_answer(w.r[id], w.client[id], KAPI_fetch, version, 6);
-    assert_int_equal(a->responses->partitions->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
-    return a->responses->partitions->preferred_read_replica;
+    return a->responses->partitions;
+}
+
+// Fetches from a broker that does not lead, and returns the preferred replica.
+static int32_t fetch_in_vain(int32_t id, int16_t version)
+{
+    const struct fetch_response_partition *p = fetch_in_rack(id, version, "");
+    assert_int_equal(p->error_code, KERR_NOT_LEADER_OR_FOLLOWER);
+    return p->preferred_read_replica;
+}
+
+// Kafka treats both consumers as the one with a rack, which stays until it refreshes its metadata,
+// and gets each record late (IBM/sarama#1927).
+static void test_a_consumer_at_a_follower_does_not_wait_for_committed_records(void **state)
+{
+    (void)state;
+    send(1, -1, "a");
+    run();
+    assert_int_equal(answer(1), 0);
+    const struct fetch_response_partition *p = fetch_in_rack(2, 11, "r");
+    assert_int_equal(p->error_code, KERR_NONE);
+    assert_int_equal(p->records.n, 0);
+    fetch_in_vain(2, 11);
+    assert_true(fetch_in_rack(1, 11, "")->records.n > 0);
 }
 
 static void test_a_consumer_that_stays_at_a_follower_is_sent_to_the_leader(void **state)
@@ -555,6 +578,7 @@ int main(void)
                                                  "log.flush.interval.messages=1\n"),
         WITH_TWO(test_every_replica_describes_producers),
         WITH_TWO(test_a_follower_checks_the_epoch_first_and_answers_tools),
+        WITH_TWO(test_a_consumer_at_a_follower_does_not_wait_for_committed_records),
         WITH_TWO(test_a_consumer_that_stays_at_a_follower_is_sent_to_the_leader),
         WITH_TWO(test_no_consumer_is_sent_to_a_leader_that_may_be_down),
         cmocka_unit_test_prestate_setup_teardown(
