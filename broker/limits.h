@@ -66,6 +66,10 @@ enum {
     KLIMIT_TOKEN_BYTES = 64 << 10,
     // Of the user's name in a token. It becomes a part of log lines and of the names of quotas.
     KLIMIT_TOKEN_USER_BYTES = 1024,
+    // Of the groups in a token, with a byte after each name. A connection keeps them, and they must
+    // fit into one string of an Envelope.
+    KLIMIT_TOKEN_GROUPS = 1000,
+    KLIMIT_TOKEN_GROUPS_BYTES = 32000,
     // Keys that are tried for one token. Only a token without a key id fits more than one or two.
     KLIMIT_TOKEN_KEYS = 8,
     // Of a set of keys, and of the response with a node's own token.

@@ -102,6 +102,14 @@ struct kauth_counts kauth_count(const struct kauth *auth)
     return n;
 }
 
+struct jwt kauth_check_token(const struct kauth *auth, size_t listener, struct slice token,
+                             struct arena *mem)
+{
+    const struct kissuer *issuer = auth->issuers[listener];
+    return jwt_check(auth->set->listeners[listener].sasl.oauth,
+                     issuer ? kissuer_keys(issuer) : NULL, token, auth->env->wall, mem);
+}
+
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE])
 {
     digest_nonce(auth->env->seed, ++auth->nonces, nonce);

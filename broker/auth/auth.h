@@ -53,6 +53,9 @@ bool kauth_on_job(struct kauth *auth, struct env_job *job);
 void kauth_stop(struct kauth *auth);          // gives up the requests to issuers
 bool kauth_is_idle(const struct kauth *auth); // whether no job is running
 struct kauth_counts kauth_count(const struct kauth *auth);
+// Checks a token by the rules and the present keys of a listener with OAUTHBEARER.
+struct jwt kauth_check_token(const struct kauth *auth, size_t listener, struct slice token,
+                             struct arena *mem);
 void kauth_nonce(struct kauth *auth, char nonce[DIGEST_NONCE]); // for SCRAM
 // The stored SCRAM credential of a user. Null: it has none for this mechanism.
 struct slice kauth_credential(const struct kauth *auth, struct slice user, const char *mechanism,

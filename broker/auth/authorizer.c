@@ -57,6 +57,11 @@ void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d
     on_entity(auth, d->entity, true);
 }
 
+void kauthorizer_on_other_groups(struct kauth *auth)
+{
+    auth->authorizer.changes++;
+}
+
 // ---- the decision
 
 bool kauthorizer_is_on(const struct kauth *auth)
@@ -85,7 +90,8 @@ bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who)
     return !kauthorizer_is_on(auth) || kauthorizer_is_super(auth, who.user);
 }
 
-// The user and the address of a connection never change, so its verdicts last as long as the ACLs.
+// The user and the address of a connection never change. So its verdicts last until `changes`
+// grows.
 static const struct kacl_case *verdict_of(struct kauthorizer *a, uint64_t conn,
                                           const struct kentity *e, const struct kacl_case *c)
 {
@@ -142,7 +148,8 @@ static struct kacl_case case_of(const struct kauth *auth, struct kprincipal who,
     return (struct kacl_case){.user = slice_str(who.user),
                               .host = slice_str(who.host),
                               .operation = (int8_t)operation,
-                              .has_ranges = kauthorizer_is_standard(auth)};
+                              .has_ranges = kauthorizer_is_standard(auth),
+                              .groups = who.groups};
 }
 
 bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,

@@ -14,7 +14,8 @@ enum { KAUTHORIZER_FILTER = 1 << 16, KAUTHORIZER_VERDICTS = 256 };
 
 struct kprincipal {
     const char *user, *host;
-    uint64_t conn; // the connection's serial number; 0: verdicts are not cached
+    uint64_t conn;       // the connection's serial number; 0: verdicts are not cached
+    struct slice groups; // as in struct kacl_case
 };
 
 // The cached result of one resource's ACLs for one operation of one connection.
@@ -30,13 +31,15 @@ struct kauthorizer {
     // Counts the prefixed resources by the hash of their names. NULL until the first one exists.
     uint32_t *filter;
     size_t prefix_max; // no prefixed resource has a longer name
-    uint64_t changes;  // how often the entities have changed
+    uint64_t changes;  // how often the entities, or the groups of a connection, have changed
     struct kverdict verdicts[KAUTHORIZER_VERDICTS];
     struct buf path; // scratch
 };
 
 void kauthorizer_fini(struct kauthorizer *a);
 void kauthorizer_on_metadata(struct kauth *auth, const struct kmetadata_delta *d);
+void kauthorizer_on_other_groups(
+    struct kauth *auth); // of a connection that has authenticated again
 
 bool kauthorizer_is_on(const struct kauth *auth);
 bool kauthorizer_is_standard(const struct kauth *auth); // the class is StandardAuthorizer

@@ -66,13 +66,54 @@ static void explain_status(struct kissuer *s)
     json_decref(j);
 }
 
+// Kubernetes replaces the file of a service account's token, so each request reads it.
+static const char *read_bearer(struct kissuer *s, struct arena *mem)
+{
+    const char *path = s->place->bearer_path;
+    struct buf text = {0};
+    enum err e = kload_file(s->loop->env, path, KLIMIT_TOKEN_BYTES, &text);
+    struct slice token = slice_trim(buf_slice(&text));
+    if (e || !jwt_is_bearer_token(token)) {
+        buf_fmt(&s->why, "%s: %s", path, e ? err_text(e) : "it has no token");
+    }
+    const char *header = arena_fmt(mem, "Bearer %.*s", SLICE_ARG(token));
+    buf_fini(&text);
+    return header;
+}
+
 static bool request(struct kissuer *s)
 {
     struct env *env = s->loop->env;
-    if (env->ops->fetch(env, &s->fetch, &s->why) == ERR_OK && s->fetch.status != HTTP_OK) {
+    struct arena mem = {0};
+    s->fetch.authorization = s->place->bearer_path ? read_bearer(s, &mem) : s->place->authorization;
+    if (!s->why.n && env->ops->fetch(env, &s->fetch, &s->why) == ERR_OK && !s->fetch.is_dry_run &&
+        s->fetch.status != HTTP_OK) {
         explain_status(s);
     }
+    s->fetch.authorization = NULL;
+    arena_fini(&mem);
     return !s->why.n;
+}
+
+static bool get_document(struct kissuer *s)
+{
+    if (s->place->claims) {
+        jwt_put_unsigned(s->place, s->began, &s->fetch.body);
+        return true;
+    }
+    return s->place->path ? read_file(s) : request(s);
+}
+
+static bool is_requested(const struct kissuer *s)
+{
+    return !s->place->path && !s->place->claims;
+}
+
+static enum jwks_choice choice_of(const struct koauth_settings *o)
+{
+    return o->rules != KOAUTH_STRIMZI ? JWKS_AS_KAFKA
+           : o->ignores_key_use       ? JWKS_OF_ANY_USE
+                                      : JWKS_AS_STRIMZI;
 }
 
 // Kafka: JwtResponseParser. A file has only the token.
@@ -80,7 +121,7 @@ static void read_token(struct kissuer *s, struct slice text)
 {
     struct kissuer_document *d = &s->next;
     json_t *j = NULL;
-    if (!s->place->path) {
+    if (is_requested(s)) {
         j = json_loadb((const char *)text.p, text.n, JSON_DECODE_INT_AS_REAL, NULL);
         text = slice_str(json_string_value(json_object_get(j, "access_token")));
         text = text.n ? text : slice_str(json_string_value(json_object_get(j, "id_token")));
@@ -88,6 +129,7 @@ static void read_token(struct kissuer *s, struct slice text)
     d->token = arena_copy(&d->mem, slice_trim(text));
     struct jwt t = jwt_peek(s->set, d->token, &d->mem);
     d->user = t.user;
+    d->groups = t.groups;
     d->expires = t.expires;
     double life_s = json_number_value(json_object_get(j, "expires_in"));
     if (!t.expires.ms && life_s > 0 && life_s < INT32_MAX) {
@@ -118,14 +160,14 @@ static void run(struct env_job *job)
     struct kissuer *s = (struct kissuer *)job;
     if (s->iam) {
         ask_amazon(s);
-    } else if (s->place->path ? read_file(s) : request(s)) {
+    } else if (get_document(s)) {
         struct slice text = buf_slice(&s->fetch.body);
         uint64_t hash = hash_bytes(s->loop->env->seed, text) | 1;
         // The same response may give an opaque token a new life.
         s->next.hash = hash == s->now.hash && (s->place->path || !is_of_token(s)) ? 0 : hash;
         if (s->next.hash && is_of_token(s)) {
             read_token(s, text);
-        } else if (s->next.hash && !jwks_read(&s->next.keys, text, &s->why)) {
+        } else if (s->next.hash && !jwks_read(&s->next.keys, choice_of(s->set), text, &s->why)) {
             must(s->why.n);
         }
     }
@@ -143,7 +185,7 @@ static void on_timer(void *issuer)
     }
     s->is_running = true;
     s->began = env->wall;
-    if (s->place->path) {
+    if (!is_requested(s)) {
         env->ops->job(env, ENV_LANE_READ, &s->job);
     } else {
         env->ops->aside(env, &s->job);
@@ -174,10 +216,16 @@ static void take(struct kissuer *s)
     s->failures = 0;
 }
 
+static bool have_expired(const struct kissuer *s)
+{
+    return !is_of_token(s) && s->set->keys_life_ms &&
+           mono_diff_ms(s->loop->env->now, s->fetched) >= s->set->keys_life_ms;
+}
+
 static void note_failure(struct kissuer *s)
 {
     const struct koauth_place *p = s->place;
-    const char *effect = s->now.hash                       ? "what it gave last stays in use"
+    const char *effect = s->now.hash && !have_expired(s)   ? "what it gave last stays in use"
                          : s->iam || s->set->may_be_opaque ? "the other cluster cannot be reached"
                          : is_of_token(s)                  ? "this node cannot log in at others"
                                                            : "no token can be checked";
@@ -236,7 +284,7 @@ void kissuer_want(struct kissuer *s)
     struct mono now = s->loop->env->now, at = s->quiet_until.ns > now.ns ? s->quiet_until : now;
     if (!s->is_running && s->timer.at.ns > at.ns) {
         kloop_at(s->loop, &s->timer, at);
-        s->quiet_until = mono_add_ms(at, KLIMIT_ISSUER_PAUSE_MS);
+        s->quiet_until = mono_add_ms(at, s->set ? s->set->pause_ms : KLIMIT_ISSUER_PAUSE_MS);
     }
 }
 
@@ -263,6 +311,12 @@ void kissuer_cancel(struct kissuer_wait *w)
 }
 
 // ---- logins
+
+const struct jwks *kissuer_keys(const struct kissuer *s)
+{
+    static const struct jwks none;
+    return have_expired(s) ? &none : &s->now.keys;
+}
 
 bool kissuer_has_failed(const struct kissuer *s)
 {
@@ -302,9 +356,10 @@ void kissuer_explain(const struct kissuer *s, struct buf *why)
 
 static void try_at_start(struct kissuer *s)
 {
-    if (!s->place->path) {
+    s->began = s->loop->env->wall;
+    if (is_requested(s)) {
         s->fetch.is_dry_run = true;
-        s->loop->env->ops->fetch(s->loop->env, &s->fetch, &s->why);
+        request(s);
         s->fetch.is_dry_run = false;
         return;
     }
@@ -333,13 +388,11 @@ static struct kissuer *make_for_oauth(struct kloop *loop, const struct koauth_se
                                       const struct koauth_place *place)
 {
     struct kissuer *s = make(loop, place);
-    bool wants_token = place == &set->token;
     s->set = set;
     s->fetch = (struct env_fetch){.url = place->url,
-                                  .authorization = wants_token ? set->authorization : NULL,
-                                  .form = wants_token ? set->form : NULL,
+                                  .form = place->form,
                                   .stores = ktls_stores(&set->tls),
-                                  .timeout_ms = KLIMIT_ISSUER_TIMEOUT_MS,
+                                  .timeout_ms = set->timeout_ms,
                                   .bytes_max = KLIMIT_ISSUER_BYTES};
     return s;
 }
@@ -364,7 +417,7 @@ struct kissuer *kissuer_new(struct kloop *loop, const struct koauth_settings *se
         log_error(&loop->env->log, "%s=%s: %.*s", place->key, place->url,
                   SLICE_ARG(buf_slice(&s->why)));
         kissuer_free(&s);
-    } else if (place->path) {
+    } else if (!is_requested(s)) {
         kissuer_on_job(s);
     }
     return s;

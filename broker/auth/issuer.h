@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // struct kissuer: one document that this node keeps from an issuer of tokens. It is either the keys
-// with which a listener checks tokens, or the node's own token. It comes from a URL or a file.
+// with which a listener checks tokens, or the node's own token. It comes from a URL or a file,
+// except for an unsigned token, which is made here.
 // For a login at Amazon MSK, it is the credentials with which each login is signed.
 //
 // A job fetches and reads the document. The next one begins when the keys are due or the token has
@@ -25,9 +26,10 @@ struct kissuer_wait {
 struct kissuer_document {
     struct jwks keys;
     struct slice token, user; // null: there is none yet
-    struct kaws_keys *aws;    // instead of a token
-    struct wall expires;      // 0: unknown
-    uint64_t hash;            // of the bytes; 0: there is no document
+    struct slice groups;
+    struct kaws_keys *aws; // instead of a token
+    struct wall expires;   // 0: unknown
+    uint64_t hash;         // of the bytes; 0: there is no document
     struct arena mem;
 };
 
@@ -65,6 +67,9 @@ struct kissuer *kissuer_new_for(struct kloop *loop, const struct ksasl *login);
 void kissuer_free(struct kissuer **s); // its job must not be running; *s may be NULL
 void kissuer_stop(struct kissuer *s);  // lets a running job end soon
 void kissuer_on_job(struct kissuer *s);
+
+// The keys that count now. There are none if they have outlived keys_life_ms.
+const struct jwks *kissuer_keys(const struct kissuer *s);
 
 // Whether so many attempts in a row have failed that a login does not wait for another one.
 bool kissuer_has_failed(const struct kissuer *s);

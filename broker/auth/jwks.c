@@ -26,7 +26,7 @@ enum family { RSA_KEY, P_256, P_384, P_521, EDWARDS };
 const char *const jwks_name_members[JWKS_NAMES] = {"kid", "x5t", "x5t#S256"};
 
 struct jwk {
-    const char *names[JWKS_NAMES], *algorithm; // NULL: the set does not say
+    const char *names[JWKS_NAMES]; // NULL: the set does not say
     enum family family;
     EVP_PKEY *key;
 };
@@ -216,16 +216,19 @@ static const char *copy_of(const json_t *key, const char *name, struct arena *me
 static void add_key(struct jwks *set, const json_t *from, size_t index)
 {
     struct arena mem = {0};
-    struct jwk k = {.algorithm = copy_of(from, "alg", &set->mem)};
+    struct jwk k = {0};
+    bool is_kafka = set->choice == JWKS_AS_KAFKA;
+    const char *algorithm = is_kafka ? copy_of(from, "alg", &mem) : NULL;
     for (size_t i = 0; i < JWKS_NAMES; i++) {
         k.names[i] = copy_of(from, jwks_name_members[i], &set->mem);
     }
     struct slice type = text_of(from, "kty");
-    const char *why = k.algorithm && !find_algorithm(k.algorithm) ? "its alg is not supported"
-                      : slice_eq_str(type, "RSA")                 ? read_rsa(from, &k, &mem)
-                      : slice_eq_str(type, "EC")                  ? read_ec(from, &k, &mem)
-                      : slice_eq_str(type, "OKP")                 ? read_edwards(from, &k, &mem)
-                                                                  : "its kty is not RSA, EC or OKP";
+    const char *why = algorithm && !find_algorithm(algorithm) ? "its alg is not supported"
+                      : slice_eq_str(type, "RSA")             ? read_rsa(from, &k, &mem)
+                      : slice_eq_str(type, "EC")              ? read_ec(from, &k, &mem)
+                      : !is_kafka                             ? "its kty is not RSA or EC"
+                      : slice_eq_str(type, "OKP")             ? read_edwards(from, &k, &mem)
+                                                              : "its kty is not RSA, EC or OKP";
     if (k.key) {
         set->keys[set->n++] = k;
     } else if (!set->skipped) {
@@ -251,10 +254,10 @@ static void explain(struct slice text, const json_t *root, const json_error_t *e
     }
 }
 
-bool jwks_read(struct jwks *set, struct slice text, struct buf *why)
+bool jwks_read(struct jwks *set, enum jwks_choice choice, struct slice text, struct buf *why)
 {
     static const struct slice bom = SLICE_LIT("\xef\xbb\xbf");
-    *set = (struct jwks){0};
+    *set = (struct jwks){.choice = choice};
     text = slice_skip(text, slice_has_prefix(text, bom) ? bom.n : 0);
     json_error_t error;
     struct slice mended = jwks_mend_json(text, &set->mem);
@@ -266,8 +269,13 @@ bool jwks_read(struct jwks *set, struct slice text, struct buf *why)
     }
     set->keys = arena_alloc(&set->mem, (json_array_size(keys) + 1) * sizeof(*set->keys));
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        if (is_for_signatures(json_array_get(keys, i))) {
-            add_key(set, json_array_get(keys, i), i);
+        const json_t *key = json_array_get(keys, i);
+        if (choice == JWKS_AS_STRIMZI && !text_of(key, "use").p && !set->skipped) {
+            set->skipped = "a key has no member use, so it needs oauth.jwks.ignore.key.use=true";
+        } else if (choice == JWKS_AS_KAFKA
+                       ? is_for_signatures(key)
+                       : choice == JWKS_OF_ANY_USE || slice_eq_str(text_of(key, "use"), "sig")) {
+            add_key(set, key, i);
         }
     }
     json_decref(root);
@@ -327,10 +335,14 @@ static bool verifies(const struct jwk *k, const struct algorithm *a, struct slic
 }
 
 // A key may lack a thumbprint that the token has, unless `is_exact` is set.
-static bool has_names(const struct jwk *k, const char *const names[JWKS_NAMES], bool is_exact)
+static bool has_names(const struct jwks *set, const struct jwk *k,
+                      const char *const names[JWKS_NAMES], bool is_exact)
 {
     if (names[JWKS_ID]) {
         return slice_eq_str(slice_str(k->names[JWKS_ID]), names[JWKS_ID]);
+    }
+    if (set->choice != JWKS_AS_KAFKA) {
+        return !k->names[JWKS_ID];
     }
     for (size_t i = JWKS_ID + 1; i < JWKS_NAMES; i++) {
         if (names[i] && k->names[i]) {
@@ -350,15 +362,15 @@ enum jwks_verdict jwks_verify(const struct jwks *set, const char *algorithm,
     }
     bool is_exact = false;
     for (size_t i = 0; i < set->n && !is_exact; i++) {
-        is_exact = has_names(&set->keys[i], names, true);
+        is_exact = has_names(set, &set->keys[i], names, true);
     }
     size_t tried = 0;
     for (size_t i = 0; i < set->n && tried < KLIMIT_TOKEN_KEYS; i++) {
         const struct jwk *k = &set->keys[i];
-        if (!has_names(k, names, is_exact)) {
+        if (!has_names(set, k, names, is_exact)) {
             continue;
         }
-        if (k->family == a->family && (!k->algorithm || strcmp(k->algorithm, a->name) == 0)) {
+        if (k->family == a->family) {
             tried++;
             if (verifies(k, a, message, signature)) {
                 return JWKS_VERIFIED;

@@ -12,7 +12,15 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+// Which keys count. Strimzi has only RSA and EC, and finds a key only by its id.
+enum jwks_choice {
+    JWKS_AS_KAFKA,   // those that are not marked for another use than signatures
+    JWKS_AS_STRIMZI, // those that are marked for signatures
+    JWKS_OF_ANY_USE  // Strimzi with oauth.jwks.ignore.key.use
+};
+
 struct jwks {
+    enum jwks_choice choice;
     struct jwk *keys;
     size_t n;
     const char *skipped; // why the first key for signatures is not among them; NULL: all are
@@ -21,13 +29,14 @@ struct jwks {
 
 // Skips keys that are not for signatures or cannot be used, so `n` may be 0. False: the text is no
 // set of keys, and `why` says so. The caller must call jwks_fini() in either case.
-must_check bool jwks_read(struct jwks *set, struct slice text, struct buf *why);
+must_check bool jwks_read(struct jwks *set, enum jwks_choice choice, struct slice text,
+                          struct buf *why);
 void jwks_fini(struct jwks *set);
 
 enum jwks_verdict {
     JWKS_VERIFIED,
     JWKS_BAD_ALGORITHM,
-    JWKS_UNFIT_KEY, // the key with this id is for another algorithm
+    JWKS_UNFIT_KEY, // the key with this id has another type or curve
     JWKS_BAD_SIGNATURE,
     JWKS_UNKNOWN_KEY // a newer set may have the key
 };

@@ -3,8 +3,9 @@
 
 #include <jansson.h>
 
+#include "base/base64.h"
 #include "base/slice_text.h"
-#include "broker/auth/auth.h"
+#include "broker/auth/claims.h"
 #include "broker/limits.h"
 
 // A later end counts as this one, so that sums of times do not overflow. It is in the year 2255.
@@ -20,6 +21,7 @@ static bool is_letter(uint8_t c)
 struct parts {
     struct slice header, claims, signature; // as base64url
     struct slice message;                   // what is signed
+    bool is_unsigned;                       // it ends with its second dot
 };
 
 static const char *split(struct slice token, struct parts *p)
@@ -35,15 +37,20 @@ static const char *split(struct slice token, struct parts *p)
         return "the token is no signed JWT; the issuer may give opaque or encrypted ones";
     }
     p->message = slice_head(token, p->header.n + 1 + p->claims.n);
-    return p->signature.n ? NULL : "the token is not signed";
+    p->is_unsigned = token.n == p->message.n + 1;
+    return p->signature.n || p->is_unsigned ? NULL : "the token has only two parts";
 }
 
 // With a member twice, the issuer and this broker might not read the same. NULL: no object.
 static json_t *object_of(struct slice part, struct arena *mem)
 {
     struct slice text = jwks_mend_json(jwks_decode(part, mem), mem);
-    size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL;
-    json_t *j = text.n ? json_loadb((const char *)text.p, text.n, flags, NULL) : NULL;
+    json_error_t error;
+    json_t *j = json_loadb((const char *)text.p, text.n, JSON_REJECT_DUPLICATES, &error);
+    if (!j && json_error_code(&error) == json_error_numeric_overflow) {
+        j = json_loadb((const char *)text.p, text.n,
+                       JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
+    }
     if (!json_is_object(j)) {
         json_decref(j);
         return NULL;
@@ -58,18 +65,26 @@ static const json_t *member(const json_t *object, const char *name)
     return json_is_null(j) ? NULL : j;
 }
 
+// Null: the member is missing or is no text.
+static struct slice text_of(const json_t *object, const char *name)
+{
+    return slice_str(json_string_value(member(object, name)));
+}
+
 static void check_signature(const struct jwks *keys, const struct parts *p, struct jwt *t,
                             struct arena *mem)
 {
     static const char *const refusals[] = {
         [JWKS_BAD_ALGORITHM] = "the token's algorithm is not RS*, PS*, ES* or EdDSA",
-        [JWKS_UNFIT_KEY] = "the token's algorithm is not that of its key",
+        [JWKS_UNFIT_KEY] = "the token's algorithm does not fit the type of its key",
         [JWKS_BAD_SIGNATURE] = "the token's signature is wrong",
-        [JWKS_UNKNOWN_KEY] = "no key of sasl.oauthbearer.jwks.endpoint.url has signed the token"};
+        [JWKS_UNKNOWN_KEY] = "no key of the issuer has signed the token"};
     json_t *header = object_of(p->header, mem);
     const char *algorithm = json_string_value(member(header, "alg"));
     const json_t *id = member(header, "kid");
-    if (!algorithm || (id && !json_is_string(id))) {
+    if (p->is_unsigned) {
+        t->refusal = "the token is not signed";
+    } else if (!algorithm || (id && !json_is_string(id))) {
         t->refusal = "the token's header is malformed";
     } else if (member(header, "crit")) {
         t->refusal = "the token's header asks for an extension (crit)";
@@ -91,12 +106,27 @@ static void check_signature(const struct jwks *keys, const struct parts *p, stru
 // Kafka cuts blanks off the name. Then a user who may choose "admin " would be "admin".
 static bool is_user(struct slice name)
 {
-    for (size_t i = 0; i < name.n; i++) {
-        if (name.p[i] < ' ' || name.p[i] == 0x7f) {
-            return false;
+    return kclaims_is_name(name) && slice_trim(name).n == name.n;
+}
+
+// Null: the token has no usable name.
+static struct slice find_user(const struct koauth_settings *o, const json_t *claims,
+                              struct arena *mem)
+{
+    if (o->rules != KOAUTH_STRIMZI) {
+        return is_user(text_of(claims, o->subject_claim)) ? text_of(claims, o->subject_claim)
+                                                          : SLICE_NULL;
+    }
+    for (const struct koauth_user *u = o->users; u < o->users + 2 && u->claim; u++) {
+        const json_t *claim = kclaims_find(claims, u->claim);
+        struct slice name = kclaims_text(claim, mem);
+        if (name.n || json_is_real(claim)) {
+            const char *prefix = u->prefix ? u->prefix : "";
+            return is_user(name) ? slice_str(arena_fmt(mem, "%s%.*s", prefix, SLICE_ARG(name)))
+                                 : SLICE_NULL;
         }
     }
-    return name.n && slice_trim(name).n == name.n;
+    return SLICE_NULL;
 }
 
 // False: it is missing, negative, or no number.
@@ -108,27 +138,57 @@ static bool read_time(const json_t *claims, const char *name, int64_t *ms)
     return json_is_number(j) && s >= 0;
 }
 
-static const char *read_user_and_end(const struct koauth_settings *o, const json_t *claims,
-                                     struct jwt *t, struct arena *mem)
+// Kafka keeps the fractions of seconds of an unsigned token. Strimzi also takes a number in a text.
+static bool read_end(const struct koauth_settings *o, const json_t *claims, int64_t *ms)
 {
-    struct slice user = slice_str(json_string_value(member(claims, o->subject_claim)));
+    double exact_s = json_number_value(member(claims, "exp"));
+    int64_t s;
+    if (o->rules == KOAUTH_UNSIGNED && exact_s > 0 && exact_s < SECONDS_MAX) {
+        *ms = (int64_t)(exact_s * 1000);
+        return true;
+    }
+    if (o->rules == KOAUTH_STRIMZI &&
+        slice_number(text_of(claims, "exp"), (int64_t)SECONDS_MAX, &s)) {
+        *ms = s * 1000;
+        return true;
+    }
+    return read_time(claims, "exp", ms);
+}
+
+static const char *read_identity(const struct koauth_settings *o, const json_t *claims,
+                                 struct jwt *t, struct arena *mem)
+{
+    static const char *const nameless[] = {
+        [KOAUTH_KAFKA] =
+            "the token has no usable name in the claim of sasl.oauthbearer.sub.claim.name",
+        [KOAUTH_STRIMZI] = "the token has no usable name in the claims of oauth.username.claim and "
+                           "oauth.fallback.username.claim, or else in sub",
+        [KOAUTH_UNSIGNED] =
+            "the token has no usable name in the claim of unsecuredValidatorPrincipalClaimName"};
     if (!claims) {
         return "the token's claims are malformed";
     }
+    struct slice user = find_user(o, claims, mem);
     if (user.n > KLIMIT_TOKEN_USER_BYTES) {
         return "the token's user is too long (" KLIMIT_NAME(TOKEN_USER_BYTES) ")";
     }
-    if (!is_user(user)) {
-        return "the token has no usable name in the claim of sasl.oauthbearer.sub.claim.name";
+    if (!user.p) {
+        return nameless[o->rules];
     }
     t->user = arena_copy(mem, user);
-    return read_time(claims, "exp", &t->expires.ms) ? NULL : "the token has no valid claim exp";
+    if (!read_end(o, claims, &t->expires.ms)) {
+        return "the token has no valid claim exp";
+    }
+    return o->groups ? kclaims_groups(claims, o->groups, o->groups_delimiter, mem, &t->groups)
+                     : NULL;
 }
+
+// ---- Kafka's rules
 
 static const char *check_times(const struct koauth_settings *o, const json_t *claims,
                                struct wall expires, struct wall now)
 {
-    int64_t issued_ms, begins_ms, skew_ms = o->skew_s * 1000;
+    int64_t issued_ms, begins_ms, skew_ms = o->skew_ms;
     if (!read_time(claims, "iat", &issued_ms)) {
         return "the token has no valid claim iat";
     }
@@ -159,11 +219,126 @@ static const char *check_parties(const struct koauth_settings *o, const json_t *
     for (size_t i = 0; i < json_array_size(audience) && !is_for_us; i++) {
         is_for_us = is_expected(o->audiences, json_array_get(audience, i));
     }
-    struct slice issuer = slice_str(json_string_value(member(claims, "iss")));
-    if (*o->issuer && !slice_eq_str(issuer, o->issuer)) {
+    if (*o->issuer && !slice_eq_str(text_of(claims, "iss"), o->issuer)) {
         return "the token's claim iss is not sasl.oauthbearer.expected.issuer";
     }
     return is_for_us ? NULL : "the token's claim aud is not in sasl.oauthbearer.expected.audience";
+}
+
+// ---- Strimzi's rules
+
+static bool is_audience(const char *audience, const json_t *claim)
+{
+    bool is = false;
+    for (struct slice rest = slice_str(json_string_value(claim)); rest.n;) {
+        is |= slice_eq_str(slice_cut(&rest, ' '), audience);
+    }
+    for (size_t i = 0; i < json_array_size(claim); i++) {
+        is |= slice_eq_str(slice_str(json_string_value(json_array_get(claim, i))), audience);
+    }
+    return is;
+}
+
+// Strimzi looks at neither iat nor nbf, and allows no skew.
+static const char *check_as_strimzi(const struct koauth_settings *o, const json_t *claims,
+                                    struct wall expires, struct wall now)
+{
+    const json_t *type = json_object_get(claims, "typ");
+    type = type ? type : member(claims, "token_type");
+    if (now.ms >= expires.ms) {
+        return "the token has expired";
+    }
+    if (*o->issuer && !slice_eq_str(text_of(claims, "iss"), o->issuer)) {
+        return "the token's claim iss is not oauth.valid.issuer.uri";
+    }
+    if (o->checks_type && !slice_eq_str(slice_str(json_string_value(type)), "Bearer")) {
+        return "the token's claim typ is not Bearer (oauth.check.access.token.type)";
+    }
+    if (*o->audiences && !is_audience(o->audiences, member(claims, "aud"))) {
+        return "the token's claim aud does not have oauth.client.id (oauth.check.audience)";
+    }
+    return o->custom_check && !kclaims_pass(claims, o->custom_check)
+               ? "the token does not pass oauth.custom.claim.check"
+               : NULL;
+}
+
+// ---- unsigned tokens
+
+static const char *check_no_signature(const struct parts *p, struct arena *mem)
+{
+    json_t *header = object_of(p->header, mem);
+    bool is_unsigned = slice_eq_str(text_of(header, "alg"), "none") && p->is_unsigned;
+    json_decref(header);
+    return is_unsigned ? NULL
+                       : "the listener has no keys, and accepts only tokens with the alg none";
+}
+
+// As in Kafka, a text is one scope, even if it has blanks.
+static bool has_scope(const json_t *claim, struct slice scope)
+{
+    bool has = slice_eq(slice_trim(slice_str(json_string_value(claim))), scope);
+    for (size_t i = 0; i < json_array_size(claim); i++) {
+        has |= slice_eq(slice_trim(slice_str(json_string_value(json_array_get(claim, i)))), scope);
+    }
+    return has;
+}
+
+static const char *check_unsigned(const struct koauth_settings *o, const json_t *claims,
+                                  struct wall expires, struct wall now)
+{
+    int64_t issued_ms;
+    if (!read_time(claims, "iat", &issued_ms) && member(claims, "iat")) {
+        return "the token has no valid claim iat";
+    }
+    for (struct slice rest = slice_str(o->required_scopes); rest.n;) {
+        struct slice scope = slice_cut(&rest, ' ');
+        if (scope.n && !has_scope(member(claims, o->scope_claim), scope)) {
+            return "the token lacks a scope of unsecuredValidatorRequiredScope";
+        }
+    }
+    return now.ms >= expires.ms + o->skew_ms ? "the token has expired"
+           : now.ms + o->skew_ms < issued_ms ? "the token is not valid yet"
+           : expires.ms <= issued_ms         ? "the token ends before it begins"
+                                             : NULL;
+}
+
+static void put_part(struct buf *to, const char *json)
+{
+    size_t begin = to->n;
+    base64_put(to, slice_str(json));
+    while (to->p[to->n - 1] == '=') {
+        to->n--;
+    }
+    buf_put_u8(to, '.');
+    for (uint8_t *c = to->p + begin; c < to->p + to->n; c++) {
+        *c = *c == '+' ? '-' : *c == '/' ? '_' : *c;
+    }
+}
+
+// It has no iat, which a node whose clock is behind would refuse.
+void jwt_put_unsigned(const struct koauth_place *place, struct wall now, struct buf *to)
+{
+    struct arena mem = {0};
+    long long end_ms = now.ms + place->life_s * 1000;
+    put_part(to, "{\"alg\":\"none\"}");
+    put_part(to, arena_fmt(&mem, "%s,\"exp\":%lld.%03lld}", place->claims, end_ms / 1000,
+                           end_ms % 1000));
+    arena_fini(&mem);
+}
+
+// ---- all tokens
+
+static const char *check_claims(const struct koauth_settings *o, const json_t *claims,
+                                struct wall expires, struct wall now)
+{
+    if (o->rules == KOAUTH_STRIMZI) {
+        return check_as_strimzi(o, claims, expires, now);
+    }
+    if (o->rules == KOAUTH_UNSIGNED) {
+        return check_unsigned(o, claims, expires, now);
+    }
+    const char *refusal = check_parties(o, claims);
+    return refusal ? refusal : check_times(o, claims, expires, now);
 }
 
 // The claims are read only after the signature is known to be right.
@@ -172,22 +347,23 @@ struct jwt jwt_check(const struct koauth_settings *o, const struct jwks *keys, s
 {
     struct parts p;
     struct jwt t = {.refusal = split(token, &p)};
-    if (!t.refusal) {
+    if (!t.refusal && o->rules == KOAUTH_UNSIGNED) {
+        t.refusal = check_no_signature(&p, mem);
+    } else if (!t.refusal) {
         check_signature(keys, &p, &t, mem);
     }
     if (t.refusal) {
         return t;
     }
     json_t *claims = object_of(p.claims, mem);
-    t.refusal = read_user_and_end(o, claims, &t, mem);
-    t.refusal = t.refusal ? t.refusal : check_parties(o, claims);
-    t.refusal = t.refusal ? t.refusal : check_times(o, claims, t.expires, now);
+    t.refusal = read_identity(o, claims, &t, mem);
+    t.refusal = t.refusal ? t.refusal : check_claims(o, claims, t.expires, now);
     json_decref(claims);
     return t;
 }
 
 // RFC 6750, 2.1.
-static bool is_bearer_token(struct slice token)
+bool jwt_is_bearer_token(struct slice token)
 {
     while (token.n && token.p[token.n - 1] == '=') {
         token.n--;
@@ -204,19 +380,22 @@ static bool is_bearer_token(struct slice token)
 int64_t jwt_life_ms(const struct koauth_settings *o, const struct jwt *t, struct wall now)
 {
     int64_t ms = t->expires.ms - now.ms;
-    return ms > 0 ? ms : ms + o->skew_s * 1000;
+    return ms > 0 ? ms : ms + o->skew_ms;
 }
 
 struct jwt jwt_peek(const struct koauth_settings *o, struct slice token, struct arena *mem)
 {
     struct parts p;
-    struct jwt t = {.refusal = is_bearer_token(token) ? split(token, &p) : "it is no token"};
+    struct jwt t = {.refusal = jwt_is_bearer_token(token) ? split(token, &p) : "it is no token"};
+    if (!t.refusal && p.is_unsigned && o->rules != KOAUTH_UNSIGNED && !o->token.claims) {
+        t.refusal = "the token is not signed";
+    }
     if (!t.refusal) {
         json_t *claims = object_of(p.claims, mem);
-        t.refusal = read_user_and_end(o, claims, &t, mem);
+        t.refusal = read_identity(o, claims, &t, mem);
         json_decref(claims);
     }
-    if (o->may_be_opaque && is_bearer_token(token) && token.n <= KLIMIT_TOKEN_BYTES) {
+    if (o->may_be_opaque && jwt_is_bearer_token(token) && token.n <= KLIMIT_TOKEN_BYTES) {
         t.refusal = NULL;
     }
     return t;
@@ -279,7 +458,7 @@ bool jwt_message_read(struct slice text, struct jwt_message *m, struct arena *me
         auth = slice_skip(auth, 1);
     }
     m->token = auth;
-    return is_bearer_token(auth);
+    return jwt_is_bearer_token(auth);
 }
 
 void jwt_message_put(const struct koauth_settings *o, struct slice token, struct buf *to)

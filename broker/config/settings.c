@@ -193,7 +193,7 @@ enum err ksettings_next_unsafe(const struct ksettings *s, size_t *i, struct buf 
         struct slice listener;
         const struct ksetting *k = g->later ? NULL : ksetting_find_any(g->name.name, &listener);
         bool is_idle = !s->zk_tls && slice_has_prefix(g->name.name, SLICE_LIT("zookeeper.ssl."));
-        if (k && k->flags & KSETTING_REFUSED && !is_idle && !koauth_is_validator(g) &&
+        if (k && k->flags & KSETTING_REFUSED && !is_idle && !koauth_is_built_in(g) &&
             !ksetting_is_default(k, slice_str(g->value))) {
             buf_fmt(why, "%s: %s=%s asks for %s; take the line out to start without it", g->where,
                     g->key, g->written, k->help);

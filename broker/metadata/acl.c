@@ -3,6 +3,7 @@
 
 #include "base/ip.h"
 #include "base/slice_text.h"
+#include "broker/base/names.h"
 
 static const char *const resources[KACL_RESOURCES] = {
     [KACL_TOPIC] = "Topic",           [KACL_GROUP] = "Group",
@@ -67,14 +68,44 @@ static bool is_in_range(struct slice range, struct slice host)
     return read_range(range, &net) && ip_parse(host, &ip) && ip_net_holds(&net, &ip);
 }
 
-static bool is_for(const struct kacl *a, const struct kacl_case *c)
+struct slice kacl_group_of(struct slice principal)
+{
+    static const struct slice type = SLICE_LIT("Group:");
+    return slice_has_prefix(principal, type) ? slice_skip(principal, type.n) : SLICE_NULL;
+}
+
+// A binary search, because a user may have hundreds of groups, and a request many resources.
+bool kacl_has_group(struct slice groups, struct slice name)
+{
+    while (groups.n && !slice_eq_str(name, "*")) {
+        size_t at = groups.n / 2;
+        while (at && groups.p[at - 1] != '\n') {
+            at--;
+        }
+        struct slice rest = slice_skip(groups, at);
+        int order = kname_compare(name, slice_cut(&rest, '\n'));
+        if (!order) {
+            return true;
+        }
+        groups = order < 0 ? slice_head(groups, at) : rest;
+    }
+    return groups.n > 0;
+}
+
+static bool names_client(struct slice principal, const struct kacl_case *c)
 {
     static const struct slice type = SLICE_LIT("User:");
-    if (!slice_has_prefix(a->principal, type)) {
-        return false;
+    if (slice_has_prefix(principal, type)) {
+        struct slice user = slice_skip(principal, type.n);
+        return slice_eq_str(user, "*") || slice_eq(user, c->user);
     }
-    struct slice user = slice_skip(a->principal, type.n);
-    return (slice_eq_str(user, "*") || slice_eq(user, c->user)) &&
+    struct slice group = kacl_group_of(principal);
+    return group.n && kacl_has_group(c->groups, group);
+}
+
+static bool is_for(const struct kacl *a, const struct kacl_case *c)
+{
+    return names_client(a->principal, c) &&
            (!c->host.p || slice_eq_str(a->host, "*") || slice_eq(a->host, c->host) ||
             (c->has_ranges && is_in_range(a->host, c->host)));
 }

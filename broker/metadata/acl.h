@@ -57,7 +57,14 @@ struct kacl_case {
     int8_t operation;
     bool has_ranges; // the host of an ACL may be a range, such as 10.0.0.0/8
     bool any, allowed, denied;
+    // The user's groups, in the order of kname_compare(). A newline follows each name.
+    struct slice groups;
 };
+
+// The NAME of the principal Group:NAME. Null: the principal has another type.
+struct slice kacl_group_of(struct slice principal);
+// Whether an ACL for the group with this name is for a member of `groups`. The name * is any group.
+bool kacl_has_group(struct slice groups, struct slice name);
 
 bool kacl_is_range(struct slice host);
 void kacl_apply(struct kacl_case *c, const struct kacl *rules, int32_t n);

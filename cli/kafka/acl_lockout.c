@@ -168,6 +168,16 @@ static bool is_super(const struct foresight *f, struct slice user)
     return is;
 }
 
+// Only the broker knows the groups of a token. So this takes the ACL's group for one of them.
+static struct slice possible_groups(struct kshell *k, const struct kacl *a)
+{
+    const struct ksasl *login = &kown_client_settings(k->own)->listeners[0].sasl;
+    struct slice group = kacl_group_of(a->principal);
+    return group.n && login->is_on && login->own_mechanism == KSASL_OAUTHBEARER
+               ? slice_str(arena_fmt(&k->mem, "%.*s\n", SLICE_ARG(group)))
+               : SLICE_NULL;
+}
+
 // The shell does not know its address as the broker sees it. So each new denial may apply, and only
 // a new permission for all hosts does for certain.
 static bool loses(const struct foresight *f, struct slice user, int8_t operation)
@@ -180,6 +190,7 @@ static bool loses(const struct foresight *f, struct slice user, int8_t operation
     }
     for (const struct kmanage_acl *a = f->v; a < f->v + f->n; a++) {
         added.host = a->acl.permission == KACL_ALLOW ? SLICE_LIT("*") : SLICE_NULL;
+        added.groups = a->acl.permission == KACL_DENY ? possible_groups(f->k, &a->acl) : SLICE_NULL;
         kacl_apply(&added, &a->acl, covers(&a->target, &cluster));
     }
     // Whoever gets this far in a closed cluster without ACLs is a super user.

@@ -190,10 +190,12 @@ static size_t batch_max_of(const void *of, int32_t partition)
     return ((const struct kgroup_rig *)of)->batch_max;
 }
 
-static bool may_describe(const void *of, const char *user, const char *host, struct slice topic)
+static bool may_describe(const void *of, const char *user, struct slice user_groups,
+                         const char *host, struct slice topic)
 {
     const char *hidden = ((const struct kgroup_rig *)of)->hidden;
     must(strcmp(user, "alice") == 0);
+    must(slice_eq_str(user_groups, "staff\n"));
     must(strcmp(host, "192.0.2.7") == 0);
     return !hidden || topic.n < strlen(hidden) || memcmp(topic.p, hidden, strlen(hidden)) != 0;
 }
@@ -299,6 +301,7 @@ struct kask *kgroup_rig_ask(struct kgroup_rig *r, int16_t key, int16_t version, 
         .client_id = arena_copy(&a->asked, SLICE_LIT("app")),
         .client_host = arena_copy(&a->asked, SLICE_LIT("192.0.2.7")),
         .user = "alice",
+        .user_groups = SLICE_LIT("staff\n"),
         .msg = travel(&a->asked, kapi_request_form(kapi_find(key), version), msg),
         .refused = refused,
         .in_txn = r->in_txn,

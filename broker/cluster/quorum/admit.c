@@ -106,9 +106,11 @@ void kadmit_init(struct kquorum *q)
 
 // ---- ACLs
 
-static struct kacl_case apply_acls(struct kquorum *q, struct slice user, struct slice host)
+static struct kacl_case apply_acls(struct kquorum *q, struct slice user, struct slice groups,
+                                   struct slice host)
 {
     struct kacl_case c = {.user = user,
+                          .groups = groups,
                           .host = host,
                           .operation = KACL_CLUSTER_ACTION,
                           .has_ranges = kauthorizer_is_standard(&q->auth)};
@@ -127,7 +129,9 @@ void kadmit_on_metadata(struct kquorum *q)
     struct arena mem = {0};
     for (size_t i = 0; i < q->meta.set->listeners_n && kauthorizer_is_on(&q->auth); i++) {
         struct slice user = has_login(q, i) ? own_user(q, i, &mem) : SLICE_LIT(ANONYMOUS);
-        if (user.n && !*acls_decide(q, i) && apply_acls(q, user, SLICE_NULL).allowed) {
+        const struct kissuer *own = i == 0 ? q->auth.issuers[KAUTH_OWN_TOKEN] : NULL;
+        struct slice groups = own ? own->now.groups : SLICE_NULL;
+        if (user.n && !*acls_decide(q, i) && apply_acls(q, user, groups, SLICE_NULL).allowed) {
             *acls_decide(q, i) = q->nodes.has_changed = true;
         }
     }
@@ -148,7 +152,7 @@ static bool allows_own(struct kquorum *q, const struct kapplicant *who, const ch
     if (!kauthorizer_is_on(&q->auth) || !ktree_has_metadata(q)) {
         return true;
     }
-    struct kacl_case c = apply_acls(q, slice_str(user), slice_str(who->ip));
+    struct kacl_case c = apply_acls(q, slice_str(user), who->groups, slice_str(who->ip));
     if (kacl_decide(&c, q->meta.set->everyone)) {
         return true;
     }
@@ -172,6 +176,7 @@ static bool allows_own(struct kquorum *q, const struct kapplicant *who, const ch
 struct kapplicant kapplicant_of(const struct kconn *c, int32_t node_id)
 {
     struct kapplicant who = {.user = c->login.user,
+                             .groups = c->login.groups,
                              .listener = c->listener,
                              .mechanism = c->login.mechanism,
                              .node_id = node_id};
@@ -198,7 +203,7 @@ const char *kadmit_node(struct kquorum *q, const struct kapplicant *who, struct 
                          "is a node, change them, or add it to super.users of each controller",
                          user, who->ip);
     }
-    struct kprincipal principal = {user, who->ip, 0};
+    struct kprincipal principal = {user, who->ip, 0, who->groups};
     if (guards_metadata(q) &&
         kauthorize(&q->auth, principal, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION)) {
         return NULL;

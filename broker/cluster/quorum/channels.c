@@ -11,6 +11,7 @@
 // a grant for the last Hello of each other controller, and has no channel to one that has lost it.
 #include "base/hash.h"
 #include "base/mem.h"
+#include "broker/base/text.h"
 #include "broker/cluster/quorum/parts.h"
 #include "broker/config/listeners.h"
 #include "tree/tree.h"
@@ -21,7 +22,7 @@ struct kgrant {
     LIST_ENTRY(kgrant) link;
     struct kquorum *q;
     uint32_t conn;         // 0: it is for the last Hello of a controller
-    struct kapplicant who; // owns its user
+    struct kapplicant who; // owns its user and groups
     struct ktimer expiry;
 };
 
@@ -46,6 +47,7 @@ static void free_grant(struct kgrant *g)
     kloop_cancel(&g->q->loop, &g->expiry);
     LIST_REMOVE(g, link);
     mem_free((char *)g->who.user);
+    ktext_drop(&g->who.groups);
     mem_free(g);
 }
 
@@ -69,6 +71,7 @@ static struct kgrant *add_grant(struct kquorum *q, const struct kconn *c, int32_
     struct kgrant *g = mem_alloc(sizeof(*g));
     *g = (struct kgrant){.q = q, .who = kapplicant_of(c, node_id)};
     g->who.user = g->who.user ? mem_text(slice_str(g->who.user)) : NULL;
+    g->who.groups = ktext_keep(g->who.groups);
     LIST_INSERT_HEAD(&q->channels.grants, g, link);
     return g;
 }
@@ -109,6 +112,7 @@ void kchannels_on_hello(struct kquorum *q, const struct kconn *c, int32_t node_i
         if (g->expiry.place && g->expiry.at.ns < c->login.until.ns && g->who.node_id == node_id &&
             g->who.listener == c->listener && g->who.mechanism == c->login.mechanism &&
             strcmp(g->who.user, c->login.user) == 0 && strcmp(g->who.ip, c->ip) == 0) {
+            ktext_set(&g->who.groups, c->login.groups);
             kloop_at(&q->loop, &g->expiry, c->login.until);
         }
     }

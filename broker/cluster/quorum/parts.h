@@ -114,14 +114,15 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
 
 // The sender of a Hello.
 struct kapplicant {
-    const char *user; // NULL: it has not logged in
+    const char *user;    // NULL: it has not logged in
+    struct slice groups; // as in struct kacl_case
     char ip[KADDRESS_TEXT];
     uint32_t listener;
     enum ksasl_mechanism mechanism;
     int32_t node_id; // as it claims
 };
 
-struct kapplicant kapplicant_of(const struct kconn *c, int32_t node_id); // borrows the user
+struct kapplicant kapplicant_of(const struct kconn *c, int32_t node_id); // borrows user and groups
 void kadmit_init(struct kquorum *q); // on a controller, after kfiles_read()
 void kadmit_on_metadata(struct kquorum *q);
 // Returns NULL if it is a node of this cluster, or else why it is not.

@@ -16,7 +16,7 @@
 struct kexport {
     const struct tree *tree;
     struct kroll *roll;          // a broker whose clean stop proves nothing loses is_clean
-    const struct ksettings *set; // only for password.encoder.secret
+    const struct ksettings *set; // only for password.encoder.secret and the claim of groups
     int16_t level;               // metadata.version; 0: the former one
 
     // Results.

@@ -11,6 +11,7 @@
 #include "broker/base/common.h"
 #include "broker/cluster/takeover/export.h"
 #include "broker/cluster/znodes/znodes.h"
+#include "broker/config/oauth.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
 #include "broker/storage/files/checkpoint.h"
@@ -280,6 +281,24 @@ static void check_release(struct kexport *x, uint32_t node, const struct kacl *a
     }
 }
 
+// Kafka stores an ACL for a group, and applies it to nobody. A controller's file need not show that
+// brokers read groups, so the note is always due.
+static void check_group(struct kexport *x, uint32_t node, const struct kacl *acl)
+{
+    if (!kacl_group_of(acl->principal).n) {
+        return;
+    }
+    if (acl->permission == KACL_DENY && koauth_reads_groups(x->set)) {
+        kexport_refuse(x,
+                       "%s: Kafka would ignore the ACL \"%.*s\" for %.*s. Start the cluster, and "
+                       "replace it by ACLs for users",
+                       path_of(x, node), SLICE_ARG(kacl_fmt(acl, &x->mem)),
+                       SLICE_ARG(acl->principal));
+    } else {
+        note(x, node, acl->principal, "matches no client of Kafka");
+    }
+}
+
 static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target *target)
 {
     struct kcluster_topic t = {0};
@@ -290,6 +309,7 @@ static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target 
         good = kacl_read(t.settings[i].key, t.settings[i].value, &acl);
         if (good) {
             check_release(x, node, &acl);
+            check_group(x, node, &acl);
             const char *name =
                 arena_fmt(&x->mem, "%s\n%.*s\n%.*s\n%d", path_of(x, node), SLICE_ARG(acl.principal),
                           SLICE_ARG(t.settings[i].value), i);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "broker/cluster/takeover/export.h"
+#include "broker/config/oauth.h"
 #include "broker/config/tls.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/group_config.h"
@@ -207,6 +208,13 @@ static void examine_acl(struct search *x, const void *entry)
                "ignores it",
                SLICE_ARG(a->principal), kacl_resource_name(a->resource_type),
                SLICE_ARG(a->resource_name), SLICE_ARG(a->host));
+    }
+    if (kacl_group_of(a->principal).n && koauth_reads_groups(x->s)) {
+        report(x, WARNING, none,
+               "the ACL for %.*s on %s %.*s will apply to the tokens with this group, while Kafka "
+               "ignores it",
+               SLICE_ARG(a->principal), kacl_resource_name(a->resource_type),
+               SLICE_ARG(a->resource_name));
     }
 }
 

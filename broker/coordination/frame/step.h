@@ -28,6 +28,7 @@ struct kcoord_request {
     struct slice client_id;   // of the request's header
     struct slice client_host; // the client's IP address as text
     const char *user;         // for the ACLs of the topics that a pattern finds
+    struct slice user_groups; // for the same
     const void *msg;          // the request's struct of kmsg.h
     // An error for each partition that msg names, in its order, or NULL. The response repeats the
     // error. Groups skip such a partition, and AddPartitionsToTxn adds none of that transaction.

@@ -35,10 +35,12 @@ static size_t batch_max_of_groups(const void *of, int32_t partition)
                                                                   : conf->segment_bytes);
 }
 
-static bool may_describe(const void *of, const char *user, const char *host, struct slice topic)
+static bool may_describe(const void *of, const char *user, struct slice user_groups,
+                         const char *host, struct slice topic)
 {
-    return kauthorize(((const struct kcoordinators *)of)->auth, (struct kprincipal){user, host, 0},
-                      KACL_TOPIC, topic, KACL_DESCRIBE);
+    return kauthorize(((const struct kcoordinators *)of)->auth,
+                      (struct kprincipal){user, host, 0, user_groups}, KACL_TOPIC, topic,
+                      KACL_DESCRIBE);
 }
 
 static void *new_group_core(const struct kcoordinators *rt)

@@ -66,6 +66,7 @@ struct kcoordinator_call *kcoordinator_call_of(struct krequest *r)
                     .client_id = r->head.client,
                     .client_host = arena_copy(&r->mem, slice_str(krequest_principal(r).host)),
                     .user = krequest_user(r),
+                    .user_groups = krequest_principal(r).groups,
                     .msg = r->msg},
         .done = respond,
         .owner = r};

@@ -34,10 +34,13 @@ const struct kroute kroutes[] = {
 
 const size_t kroutes_n = sizeof(kroutes) / sizeof(*kroutes);
 
+// Kafka's controllers know no groups, so they would miss a denial for one.
 static enum kaccess leave_to_controller(struct krequest *r)
 {
-    (void)r;
-    return KACCESS_GRANTED;
+    if (!krequest_principal(r).groups.n) {
+        return KACCESS_GRANTED;
+    }
+    return r->head.key == KAPI_create_topics ? kprecheck_create_topics(r) : KACCESS_BY_RULES;
 }
 
 size_t kroutes_select(bool has_roles, bool forwards_admin, struct kroute *to)

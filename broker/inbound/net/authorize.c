@@ -28,14 +28,20 @@ const char *krequest_user(const struct krequest *r)
     return r->conn && r->conn->login.user ? r->conn->login.user : "ANONYMOUS";
 }
 
+static struct kprincipal principal_of(const struct kconn *c)
+{
+    return (struct kprincipal){c->login.user ? c->login.user : "ANONYMOUS", c->ip, c->serial,
+                               c->login.groups};
+}
+
 // The Envelopes of one connection have many users, so each has cached verdicts of its own.
 struct kprincipal krequest_principal(const struct krequest *r)
 {
     if (r->envelope) {
-        return (struct kprincipal){r->envelope->user, r->envelope->ip, r->envelope->serial};
+        return (struct kprincipal){r->envelope->user, r->envelope->ip, r->envelope->serial,
+                                   r->envelope->groups};
     }
-    return (struct kprincipal){krequest_user(r), r->conn ? r->conn->ip : "",
-                               r->conn ? r->conn->serial : 0};
+    return r->conn ? principal_of(r->conn) : (struct kprincipal){.user = "ANONYMOUS", .host = ""};
 }
 
 // A broker needs no ACLs for the list of remote segments.
@@ -62,9 +68,9 @@ bool krequest_may_cluster(const struct krequest *r, enum kacl_operation operatio
 // The client id is no proof. But whoever has ClusterAction is trusted like a node.
 bool kconn_is_of_node(const struct kconn *c, struct slice client_id)
 {
-    struct kprincipal who = {c->login.user ? c->login.user : "ANONYMOUS", c->ip, c->serial};
     return c->listener == c->net->set->inter && slice_has_prefix(client_id, SLICE_LIT("broker")) &&
-           kauthorize(c->net->auth, who, KACL_CLUSTER, KACL_CLUSTER_NAME, KACL_CLUSTER_ACTION);
+           kauthorize(c->net->auth, principal_of(c), KACL_CLUSTER, KACL_CLUSTER_NAME,
+                      KACL_CLUSTER_ACTION);
 }
 
 static bool may_or_log(struct krequest *r, int8_t type, struct slice name, int8_t operation)

@@ -50,32 +50,28 @@ static bool may_be_inside(int16_t key)
     return false;
 }
 
-static struct slice compact_text(struct kin *in)
-{
-    return kin_bytes_of(in, (int64_t)kin_varuint(in, INT16_MAX + 1) - 1);
-}
-
-// Null: the principal is malformed, or no user. Kafka: DefaultKafkaPrincipalBuilder.
-static struct slice user_of(struct slice principal)
+// False: the principal is malformed, or no user. Kafka: DefaultKafkaPrincipalBuilder.
+static bool read_user(struct slice principal, struct default_principal_data *to, struct arena *mem)
 {
     struct kin in = kin_of(principal);
     int16_t version = kin_i16(&in);
-    struct slice type = compact_text(&in), name = compact_text(&in);
-    bool is_user = !in.err && version == 0 && slice_eq_str(type, "User");
-    return is_user && name.n && !memchr(name.p, 0, name.n) ? name : SLICE_NULL;
+    kmsg_decode(&in, (struct kmsg_form){&kmsg_default_principal_data, 0, true}, 0, mem, to);
+    return !in.err && version == 0 && slice_eq_str(to->type, "User") && to->name.n &&
+           !memchr(to->name.p, 0, to->name.n);
 }
 
 int16_t kenvelope_open(struct krequest *r)
 {
     const struct envelope_request *q = r->msg;
-    struct slice user = user_of(q->request_principal), ip = q->client_host_address;
+    struct default_principal_data who = {0};
+    struct slice ip = q->client_host_address;
     struct kin in = kin_of(q->request_data);
     struct kapi_header head = {0};
     kapi_get_header(&in, &head);
     if (r->conn->listener != r->net->set->inter) {
         return KERR_CLUSTER_AUTHORIZATION_FAILED;
     }
-    if (!user.p) {
+    if (!read_user(q->request_principal, &who, &r->mem)) {
         return KERR_PRINCIPAL_DESERIALIZATION_FAILURE;
     }
     if (in.err || !may_be_inside(head.key) || (ip.n != 4 && ip.n != 16)) {
@@ -88,7 +84,8 @@ int16_t kenvelope_open(struct krequest *r)
     struct net_addr from = {.family = ip.n == 4 ? 4 : 6};
     memcpy(from.ip, ip.p, ip.n);
     r->envelope = arena_alloc(&r->mem, sizeof(*r->envelope));
-    r->envelope->user = arena_fmt(&r->mem, "%.*s", SLICE_ARG(user));
+    r->envelope->user = arena_fmt(&r->mem, "%.*s", SLICE_ARG(who.name));
+    r->envelope->groups = arena_copy(&r->mem, who.groups);
     r->envelope->correlation = r->head.correlation;
     r->envelope->serial = ++r->net->serials;
     r->envelope->address = from;

@@ -9,6 +9,7 @@
 
 struct kenvelope {
     const char *user;
+    struct slice groups; // as in struct kacl_case
     struct net_addr address;
     char ip[KADDRESS_TEXT];
     int32_t correlation; // of the Envelope

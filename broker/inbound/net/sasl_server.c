@@ -9,6 +9,7 @@
 #include "base/log_rate.h"
 #include "base/mem.h"
 #include "base/slice_text.h"
+#include "broker/base/text.h"
 #include "broker/config/jaas.h"
 #include "broker/config/principal_rules.h"
 #include "broker/inbound/net/authorize.h"
@@ -40,6 +41,7 @@ void klogin_on_closed(struct kconn *c)
 void klogin_fini(struct klogin *a)
 {
     mem_free(a->user);
+    ktext_drop(&a->groups);
     scram_server_fini(&a->scram);
     arena_fini(&a->mem);
 }
@@ -427,14 +429,14 @@ static bool awaits_issuer(struct kconn *c, const struct jwt *t)
         !t->refusal && c->net->set->is_quorum && own && !own->now.token.p && a->awaited != own;
     if (t->lacks_key && a->awaited && keys->failures) {
         drop_unchecked(
-            c, "its token cannot be checked while sasl.oauthbearer.jwks.endpoint.url fails");
+            c, arena_fmt(&a->mem, "its token cannot be checked while %s fails", keys->place->key));
         return true;
     }
     if (!needs_own && (!t->lacks_key || (a->awaited && !a->awaits_old_fetch))) {
         return false;
     }
     a->checking = true;
-    a->awaits_old_fetch = !a->awaited && keys->is_running;
+    a->awaits_old_fetch = !a->awaited && keys && keys->is_running;
     a->awaited = needs_own ? own : keys;
     a->issuer = (struct kissuer_wait){.done = on_issuer, .owner = c};
     if (!kissuer_await(a->awaited, &a->issuer)) {
@@ -443,16 +445,26 @@ static bool awaits_issuer(struct kconn *c, const struct jwt *t)
     return true;
 }
 
+// The token of another user gives no groups to the requests that are still in progress.
+static void take_groups(struct kconn *c, struct slice groups)
+{
+    struct klogin *a = &c->login;
+    if (a->user && (!slice_eq_str(a->claimed_user, a->user) || slice_eq(a->groups, groups))) {
+        return;
+    }
+    if (a->user) {
+        kauthorizer_on_other_groups(c->net->auth);
+    }
+    ktext_set(&a->groups, groups);
+}
+
 // RFC 7628, 3.2.2: a refusal is first sent as a challenge.
 static void check_bearer(struct kconn *c)
 {
     struct klogin *a = &c->login;
     struct arena mem = {0};
-    struct jwt t =
-        jwt_check(listener_of(c)->sasl.oauth, &c->net->auth->issuers[c->listener]->now.keys,
-                  a->bearer.token, c->net->env->wall, &mem);
+    struct jwt t = kauth_check_token(c->net->auth, c->listener, a->bearer.token, &mem);
     a->claimed_user = arena_copy(&a->mem, t.user);
-    arena_fini(&mem);
     if (awaits_issuer(c, &t)) {
         a->bearer.token = arena_copy(&a->mem, a->bearer.token);
     } else if (t.refusal) {
@@ -463,8 +475,10 @@ static void check_bearer(struct kconn *c)
         conclude(c, REFUSED, "a user cannot act as another one", SLICE_NULL);
     } else {
         a->token_ms = jwt_life_ms(listener_of(c)->sasl.oauth, &t, c->net->env->wall);
+        take_groups(c, t.groups);
         conclude(c, PROVED, NULL, SLICE_LIT(""));
     }
+    arena_fini(&mem);
 }
 
 static void on_issuer(void *owner)

@@ -25,6 +25,7 @@ struct klogin {
     enum ksasl_mechanism mechanism;
     bool raw;                  // tokens have no request header, after version 0 of SaslHandshake
     char *user;                // by SASL or by the certificate; NULL: unknown
+    struct slice groups;       // of its latest token, as in struct kacl_case; a copy of its own
     struct mono until;         // the deadline to authenticate again; 0 ns: none
     bool is_revoked;           // SCRAM: its user has been deleted
     bool is_of_node;           // SCRAM: another broker has used it

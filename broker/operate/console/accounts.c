@@ -314,8 +314,9 @@ static void complete(struct ktask *t, struct kmanage_acl *a, const char *const f
         a->target.name = kmanage_acl_principal(&t->mem, f[NAME]);
     }
     const char *star = strchr(f[NAME], '*'), *wrong = NULL;
-    if (!slice_has_prefix(who, SLICE_LIT("User:")) || slice_eq_str(who, "User:")) {
-        wrong = "a principal is a name, User:name, or * for all";
+    if (!kacl_group_of(who).n &&
+        (!slice_has_prefix(who, SLICE_LIT("User:")) || slice_eq_str(who, "User:"))) {
+        wrong = "a principal is a name, User:name, Group:name, or * for all";
     } else if (!kmanage_acl_is_host(&t->mem, f[HOST])) {
         wrong = "the host is an IP address or *; brokers look up no names";
     } else if (strchr(f[HOST], '/') &&

@@ -72,11 +72,12 @@ static void serve_route(struct kconsole *c, const struct http_request *r, struct
     enum kconsole_access needs = KCONSOLE_ALL;
     const struct kconsole_route *route = kconsole_find_route(name, &needs);
     struct buf user = {0};
+    struct slice groups;
     if (!route) {
         kconsole_refuse(c, r->conn, 404, 0, "the console has no such request");
     } else if (route->kind == KWEB_CHANGE && r->method != HTTP_POST) {
         kconsole_refuse(c, r->conn, 405, 0, "a change needs POST");
-    } else if (!kconsole_identify(c, r, &user)) {
+    } else if (!kconsole_identify(c, r, &user, &groups)) {
         kconsole_refuse(c, r->conn, 401, 0, "log in first");
     } else if (needs > c->set->console.access) {
         kconsole_refuse(c, r->conn, 403, 0,
@@ -84,7 +85,7 @@ static void serve_route(struct kconsole *c, const struct http_request *r, struct
                             ? "this needs console.access=all in the broker's settings"
                             : "this console changes nothing, because of console.access=read");
     } else {
-        kweb_queue_add(c, r, route, buf_slice(&user));
+        kweb_queue_add(c, r, route, buf_slice(&user), groups);
     }
     buf_fini(&user);
 }

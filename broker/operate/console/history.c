@@ -64,10 +64,11 @@ static void on_lag_timer(void *owner)
     kmanage_groups_begin(&h->op);
 }
 
-// ACLs may depend on the address.
+// ACLs may depend on the address and the groups.
 static bool is_same(const struct kcaller *a, const struct kcaller *b)
 {
-    return slice_eq(a->name, b->name) && a->address.family == b->address.family &&
+    return slice_eq(a->name, b->name) && slice_eq(a->groups, b->groups) &&
+           a->address.family == b->address.family &&
            memcmp(a->address.ip, b->address.ip, a->address.family == 4 ? 4 : 16) == 0;
 }
 
@@ -92,7 +93,8 @@ static struct klag_history *lag_of(struct kconsole *c, const struct kcaller *who
     }
     h = mem_zalloc(sizeof(*h));
     h->console = c;
-    h->caller = (struct kcaller){who->type, arena_copy(&h->mem, who->name), who->address};
+    h->caller = (struct kcaller){who->type, arena_copy(&h->mem, who->name), who->address,
+                                 arena_copy(&h->mem, who->groups)};
     h->group = arena_copy(&h->mem, group);
     LIST_INSERT_HEAD(&c->history.lags, h, link);
     c->history.lags_n++;

@@ -85,9 +85,10 @@ static void collect(struct rules *r, const struct klockout_acls *c, const struct
 }
 
 static bool loses(const struct klockout *l, const struct rules *r, const char *user,
-                  struct slice host, int8_t operation)
+                  struct slice groups, struct slice host, int8_t operation)
 {
     struct kacl_case before = {.user = slice_str(user),
+                               .groups = groups,
                                .host = host,
                                .operation = operation,
                                .has_ranges = kauthorizer_is_standard(l->auth)};
@@ -101,7 +102,7 @@ static bool loses(const struct klockout *l, const struct rules *r, const char *u
 static void check_broker(struct klockout *l, const struct rules *r, const char *user,
                          struct slice host, const char *who)
 {
-    if (loses(l, r, user, host, KACL_CLUSTER_ACTION)) {
+    if (loses(l, r, user, SLICE_NULL, host, KACL_CLUSTER_ACTION)) {
         warn(l, arena_fmt(l->mem,
                           "%s would lose ClusterAction on the cluster, which stops replication.",
                           who));
@@ -120,6 +121,21 @@ static void check_possible_broker(struct klockout *l, const struct rules *r, str
     }
 }
 
+// The right of such a broker may come from its user, whom only the issuer knows.
+static void check_group(struct klockout *l, const struct rules *r, struct slice group)
+{
+    struct slice groups = slice_str(arena_fmt(l->mem, "%.*s\n", SLICE_ARG(group)));
+    struct kacl_case before = {.operation = KACL_CLUSTER_ACTION, .groups = groups}, after = before;
+    kacl_apply(&before, r->before, r->before_n);
+    kacl_apply(&after, r->after, r->after_n);
+    if (!before.denied && (after.denied || (before.allowed && !after.allowed))) {
+        warn(l, arena_fmt(l->mem,
+                          "A broker whose token has the group %.200s could lose ClusterAction on "
+                          "the cluster, which stops replication.",
+                          arena_fmt(l->mem, "%.*s", SLICE_ARG(group))));
+    }
+}
+
 // The brokers may have any address, so also that of the ACL that changes.
 static void check_brokers(struct klockout *l, const struct rules *r, const struct kacl *changed,
                           const struct klistener *at)
@@ -132,11 +148,15 @@ static void check_brokers(struct klockout *l, const struct rules *r, const struc
     for (size_t i = 0; i < sizeof(hosts) / sizeof(*hosts); i++) {
         check_broker(l, r, own ? own : "*", hosts[i], who);
         check_possible_broker(l, r, changed->principal, hosts[i], own);
-        if (own && at == to_brokers(l) && loses(l, r, own, hosts[i], KACL_ALTER)) {
+        if (own && at == to_brokers(l) && loses(l, r, own, SLICE_NULL, hosts[i], KACL_ALTER)) {
             warn(l,
                  arena_fmt(l->mem, "%s would lose Alter on the cluster, which this console needs.",
                            who));
         }
+    }
+    if (at->sasl.is_on && at->sasl.own_mechanism == KSASL_OAUTHBEARER &&
+        kacl_group_of(changed->principal).n) {
+        check_group(l, r, kacl_group_of(changed->principal));
     }
     int left = slice_eq_str(changed->principal, "User:*") ? BROKERS_MAX : 0;
     for (const struct kacl *a = r->before; left && a < r->before + r->before_n; a++) {
@@ -160,8 +180,8 @@ void klockout_check_acls(struct klockout *l, const struct klockout_acls *change)
     size_t n = change->added_n + change->removed_n;
     struct rules r = {.before = arena_alloc(l->mem, size), .after = arena_alloc(l->mem, size)};
     collect(&r, change, &cluster);
-    if (loses(l, &r, l->author.user, slice_str(l->author.host), KACL_ALTER) ||
-        loses(l, &r, l->author.user, slice_str(l->author.host), KACL_DESCRIBE)) {
+    if (loses(l, &r, l->author.user, l->author.groups, slice_str(l->author.host), KACL_ALTER) ||
+        loses(l, &r, l->author.user, l->author.groups, slice_str(l->author.host), KACL_DESCRIBE)) {
         warn(l, "You would lose the right to manage ACLs, so you could not undo this.");
     }
     for (size_t i = 0; i < n; i++) {

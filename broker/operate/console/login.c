@@ -32,6 +32,7 @@ struct proof {
     struct slice credential; // the stored keys of SCRAM, or the token
     uint64_t keys;           // the hash of the issuer's keys with which the token was checked
     int64_t life_ms;
+    struct slice groups; // of the token
 };
 
 struct kconsole_session {
@@ -81,7 +82,13 @@ static struct kissuer *issuer_of(const struct kconsole *c)
 
 static struct jwt check_token(const struct kconsole *c, struct slice token, struct arena *mem)
 {
-    return jwt_check(listener_of(c)->sasl.oauth, &issuer_of(c)->now.keys, token, c->env->wall, mem);
+    return kauth_check_token(c->auth, c->set->console.logins, token, mem);
+}
+
+// Unsigned tokens have no keys.
+static uint64_t hash_of_keys(const struct kconsole *c)
+{
+    return issuer_of(c) ? issuer_of(c)->now.hash : 0;
 }
 
 // ---- sessions
@@ -103,9 +110,9 @@ static bool still_holds(const struct kconsole *c, struct proof *p)
 {
     struct arena mem = {0};
     bool holds = true;
-    if (p->mechanism == KSASL_OAUTHBEARER && p->keys != issuer_of(c)->now.hash) {
+    if (p->mechanism == KSASL_OAUTHBEARER && p->keys != hash_of_keys(c)) {
         holds = !check_token(c, p->credential, &mem).refusal;
-        p->keys = issuer_of(c)->now.hash;
+        p->keys = hash_of_keys(c);
     } else if (p->mechanism == KSASL_SCRAM_SHA_256 || p->mechanism == KSASL_SCRAM_SHA_512) {
         holds = slice_eq(p->credential,
                          kauth_credential(c->auth, p->user, ksasl_name(p->mechanism), &mem));
@@ -157,9 +164,11 @@ static void make_id(struct kconsole_logins *l, char id[ID_TEXT])
     base64_encode(id, slice_of(secret, ID_BYTES));
 }
 
-bool kconsole_identify(struct kconsole *c, const struct http_request *r, struct buf *user)
+bool kconsole_identify(struct kconsole *c, const struct http_request *r, struct buf *user,
+                       struct slice *groups)
 {
     struct kconsole_logins *l = &c->logins;
+    *groups = SLICE_NULL;
     if (!c->set->console.has_logins) {
         buf_fmt(user, "ANONYMOUS");
         return true;
@@ -177,6 +186,7 @@ bool kconsole_identify(struct kconsole *c, const struct http_request *r, struct 
     }
     l->v[i]->used = c->env->now;
     buf_put_slice(user, l->v[i]->proof.user);
+    *groups = l->v[i]->proof.groups;
     return true;
 }
 
@@ -187,7 +197,7 @@ void kconsole_tell_session(struct kconsole *c, const struct http_request *r)
     const struct kconsole_settings *s = &c->set->console;
     struct buf user = {0}, body = {0};
     struct json j = {.b = &body, .compact = true};
-    bool is_known = kconsole_identify(c, r, &user);
+    bool is_known = kconsole_identify(c, r, &user, &(struct slice){0});
     const char *logins[] = {offers_passwords(c) ? "password" : NULL,
                             offers(c, KSASL_OAUTHBEARER) ? "token" : NULL,
                             s->has_logins && !listener_of(c)->sasl.is_on ? "certificate" : NULL};
@@ -245,6 +255,7 @@ static void admit(struct kconsole *c, uint32_t conn, const struct proof *p)
     s->proof = *p;
     s->proof.user = arena_copy(&s->mem, p->user);
     s->proof.credential = arena_copy(&s->mem, p->credential);
+    s->proof.groups = arena_copy(&s->mem, p->groups);
     s->used = c->env->now;
     s->ends = mono_add_ms(s->used, ends_early ? p->life_ms : KLIMIT_CONSOLE_SESSION_MS);
     make_id(l, s->id);
@@ -314,7 +325,10 @@ bool kconsole_on_job(struct kconsole *c, struct env_job *job)
     if (!k->has_left && k->match < 0) {
         refuse_password(c, k->conn);
     } else if (!k->has_left) {
-        admit(c, k->conn, &(struct proof){scrams[k->match], k->user, k->stored[k->match], 0, 0});
+        admit(c, k->conn,
+              &(struct proof){.mechanism = scrams[k->match],
+                              .user = k->user,
+                              .credential = k->stored[k->match]});
     }
     OPENSSL_cleanse(k->password.p, k->password.n);
     buf_fini(&k->password);
@@ -378,8 +392,8 @@ static void take_token(struct kconsole *c, const struct http_request *r, struct 
     } else {
         int64_t life_ms = jwt_life_ms(listener_of(c)->sasl.oauth, &t, c->env->wall);
         admit(c, r->conn,
-              &(struct proof){KSASL_OAUTHBEARER, t.user, token, issuer_of(c)->now.hash,
-                              life_ms > 0 ? life_ms : 1});
+              &(struct proof){KSASL_OAUTHBEARER, t.user, token, hash_of_keys(c),
+                              life_ms > 0 ? life_ms : 1, t.groups});
     }
     arena_fini(&mem);
 }

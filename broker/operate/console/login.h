@@ -25,8 +25,9 @@ struct kconsole_logins {
 
 // Bytes that nobody can guess, even from the earlier ones.
 void kconsole_make_secret(struct kconsole_logins *l, uint8_t to[KCONSOLE_SECRET_BYTES]);
-// Writes the user who sends a request. False: she has to log in.
-bool kconsole_identify(struct kconsole *c, const struct http_request *r, struct buf *user);
+// Writes the user who sends a request. *groups belongs to her session. False: she has to log in.
+bool kconsole_identify(struct kconsole *c, const struct http_request *r, struct buf *user,
+                       struct slice *groups);
 // These respond, at once or later.
 void kconsole_tell_session(struct kconsole *c, const struct http_request *r);
 void kconsole_log_in(struct kconsole *c, const struct http_request *r);

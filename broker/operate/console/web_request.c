@@ -164,7 +164,7 @@ static bool has_too_many_parameters(struct slice form)
 }
 
 void kweb_queue_add(struct kconsole *c, const struct http_request *r,
-                    const struct kconsole_route *route, struct slice user)
+                    const struct kconsole_route *route, struct slice user, struct slice groups)
 {
     struct slice form = r->method == HTTP_POST ? r->body : r->query;
     if (has_too_many_parameters(form)) {
@@ -178,7 +178,8 @@ void kweb_queue_add(struct kconsole *c, const struct http_request *r,
     struct kweb_request *x = mem_alloc(sizeof(*x));
     *x = (struct kweb_request){
         .console = c, .route = route, .kind = route->kind, .conn = r->conn, .since = c->env->now};
-    x->caller = (struct kcaller){SLICE_LIT("User"), arena_copy(&x->mem, user), r->peer};
+    x->caller = (struct kcaller){SLICE_LIT("User"), arena_copy(&x->mem, user), r->peer,
+                                 arena_copy(&x->mem, groups)};
     x->json = (struct json){.b = &x->out, .compact = true};
     x->form = arena_copy(&x->mem, form);
     if (x->kind == KWEB_RECORDS && kweb_text(x, "wait_ms").p) {
@@ -314,7 +315,8 @@ struct kprincipal kweb_principal(struct kweb_request *x)
 {
     char *ip = arena_alloc(&x->mem, KADDRESS_TEXT);
     kaddress_fmt(&x->caller.address, ip);
-    return (struct kprincipal){arena_fmt(&x->mem, "%.*s", SLICE_ARG(x->caller.name)), ip, 0};
+    return (struct kprincipal){arena_fmt(&x->mem, "%.*s", SLICE_ARG(x->caller.name)), ip, 0,
+                               x->caller.groups};
 }
 
 bool kweb_authorize(struct kweb_request *x, enum kacl_operation operation)

@@ -59,7 +59,7 @@ struct kweb_queue {
 };
 
 void kweb_queue_add(struct kconsole *c, const struct http_request *r,
-                    const struct kconsole_route *route, struct slice user);
+                    const struct kconsole_route *route, struct slice user, struct slice groups);
 void kweb_queue_run(struct kconsole *c); // begins those whose turn it is
 void kweb_queue_on_closed(struct kconsole *c, uint32_t conn);
 void kweb_queue_cancel(struct kconsole *c);

@@ -60,7 +60,8 @@ static bool put_envelope(const struct kexchange *x, const void *msg, struct buf 
     const struct kcaller *as = x->waiter->caller;
     const struct kapi_header inner = {x->call->key, x->call->version, 0, x->client->as.client_id};
     return kmessage_put_envelope(
-        frame, &inner, msg, &(struct default_principal_data){.type = as->type, .name = as->name},
+        frame, &inner, msg,
+        &(struct default_principal_data){.type = as->type, .name = as->name, .groups = as->groups},
         slice_of(as->address.ip, as->address.family == 6 ? 16 : 4));
 }
 

@@ -42,6 +42,7 @@ struct kfailure {
 struct kcaller {
     struct slice type, name; // of the principal: "User", "alice"
     struct net_addr address;
+    struct slice groups; // as in struct kacl_case
 };
 
 // ---- calls

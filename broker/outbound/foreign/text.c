@@ -123,8 +123,9 @@ static bool is_own_token(const struct ksettings *file, const char *path)
 {
     for (const struct ksettings *s = file; s; s = s->quorum) {
         for (const struct klistener *l = s->listeners; l < s->listeners + s->listeners_n; l++) {
-            const char *own = l->sasl.oauth ? l->sasl.oauth->token.path : NULL;
-            if (own && strcmp(own, path) == 0) {
+            const struct koauth_settings *o = l->sasl.oauth;
+            if (o && ((o->token.path && strcmp(o->token.path, path) == 0) ||
+                      (o->keys.bearer_path && strcmp(o->keys.bearer_path, path) == 0))) {
                 return true;
             }
         }

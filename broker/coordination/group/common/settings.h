@@ -15,7 +15,8 @@ struct kgroup_view {
     // Returns the largest batch that a partition of __consumer_offsets takes, or 0 if it takes none
     // now, because it has too few replicas in sync or its disk is full.
     size_t (*batch_max)(const void *of, int32_t partition);
-    bool (*may_describe)(const void *of, const char *user, const char *host, struct slice topic);
+    bool (*may_describe)(const void *of, const char *user, struct slice user_groups,
+                         const char *host, struct slice topic);
 };
 
 struct kgroup_settings {

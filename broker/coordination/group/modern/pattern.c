@@ -24,6 +24,7 @@ struct kpattern_search {
     TAILQ_ENTRY(kpattern_search) link;
     struct kpattern *pattern;
     char *user, *host;
+    struct slice user_groups;
     bool is_full;    // else the pattern keeps the topics that it has
     uint64_t serial; // of the last topic that was tried
     struct kcatalog_list found;
@@ -47,6 +48,7 @@ void kpattern_refresh(struct kpattern *p, const struct kcoord_request *r)
     struct kpattern_search *s = p->search = mem_alloc(sizeof(*s));
     *s = (struct kpattern_search){.pattern = p,
                                   .user = mem_strdup(r->user),
+                                  .user_groups = ktext_keep(r->user_groups),
                                   .host = mem_text(r->client_host),
                                   .is_full = is_old,
                                   .serial = is_old ? 0 : p->searched};
@@ -63,6 +65,7 @@ void kpattern_stop(struct kpattern *p)
         TAILQ_REMOVE(&p->group->coord->searches, s, link);
         kcatalog_list_free(&p->group->coord->catalog, &s->found);
         mem_free(s->user);
+        ktext_drop(&s->user_groups);
         mem_free(s->host);
         mem_free(s);
         p->search = NULL;
@@ -114,7 +117,8 @@ static const char *advance(struct kpattern_search *s, size_t *steps)
         }
         *steps += verdict == REGEX_MATCH ? MATCH_STEPS : NAME_STEPS;
         if (verdict == REGEX_MATCH &&
-            c->set.view.may_describe(c->set.view.of, s->user, s->host, t->name.name)) {
+            c->set.view.may_describe(c->set.view.of, s->user, s->user_groups, s->host,
+                                     t->name.name)) {
             add(s, t);
         }
         s->serial = c->catalog.entries[at].serial;

@@ -137,7 +137,7 @@ function editRule(old, again) {
   guarded({
     title: isNew ? "Add ACLs" : "Change ACLs", verb: isNew ? "Add" : "Change", what: "change-acls",
     fields: [
-      el("div", { className: "fields" }, field("User, or * for all", input("principal", { value: old.principal, required: true })),
+      el("div", { className: "fields" }, field("User, Group:NAME, or * for all", input("principal", { value: old.principal, required: true })),
         field("IP address, or * for all", input("host", { value: old.host, required: true })),
         field("Permission", select("permission", [["Allow", "Allow"], ["Deny", "Deny"]], old.permission))),
       el("div", { className: "fields" }, field("Resource", type), field("Its name", pattern), field("Name, or * for all", name)), boxes,

@@ -18,10 +18,18 @@ from issuer import AUDIENCE, MISSING, NAME, Issuer, Key, claims, encode, key_set
 from kafka_java import RELEASE_4, Kafka4, java
 from kcat_steps import consume
 from logins import is_admitted
-from token_listener import MODULE, OWN, PACKAGE, serving, settings_of
-
-INVALID = '{"status":"invalid_token"}'
-FAILED = 58
+from token_listener import (
+    FAILED,
+    INVALID,
+    MODULE,
+    OWN,
+    PACKAGE,
+    log_in,
+    message,
+    serving,
+    settings_of,
+    verdict,
+)
 
 
 @pytest.fixture(autouse=True)
@@ -34,33 +42,6 @@ def ca(tmp_path_factory):
     a = Authority(tmp_path_factory.mktemp("ca"))
     a.server = a.issue("server", hosts=["127.0.0.1"])
     return a
-
-
-def message(token, user="", more=""):
-    return f"n,{user},\1auth=Bearer {token}\1{more}\1"
-
-
-def log_in(conn, text):
-    assert conn.ask("sasl_handshake", 1, {"mechanism": "OAUTHBEARER"})["error_code"] == 0
-    return conn.ask("sasl_authenticate", 1, {"auth_bytes": text.encode()})
-
-
-def verdict(port, text):
-    """`text` is a message or a token."""
-    with kwire.Conn(port) as conn:
-        try:
-            first = log_in(conn, text if "\1" in text else message(text))
-            if first["error_code"]:
-                assert first["error_code"] == FAILED
-                return "refused at once"
-            if not first["auth_bytes"]:
-                return "accepted"
-            second = conn.ask("sasl_authenticate", 1, {"auth_bytes": b"\1"})
-        except kwire.Closed:
-            return "closed"
-        assert (first["auth_bytes"].decode(), second["error_message"]) == (INVALID, INVALID)
-        assert second["error_code"] == FAILED
-        return "refused"
 
 
 # ---- verdicts
@@ -89,6 +70,7 @@ def accepted_by_both(now):
         **{alg: RSA.token({"alg": alg})
            for alg in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512")},
         **{f"key {key.kid}": key.token() for key in (FIXED, SIGNED, P256, P384, P521, ED)},
+        "the key names another algorithm": FIXED.token({"alg": "PS256"}),
         "two types of keys with one id": TWIN.token(),
         "no key id": P384.token({"kid": MISSING}),
         "access token of RFC 9068": RSA.token({"typ": "at+jwt"}, scope="a b"),
@@ -166,8 +148,7 @@ def malformed_for_both():
 
 def differences():
     """Our verdict, and Kafka's."""
-    return {"algorithm is not the key's": (FIXED.token({"alg": "PS256"}), "refused", "accepted"),
-            "blank after the user": (RSA.token(sub="admin "), "refused", "accepted"),
+    return {"blank after the user": (RSA.token(sub="admin "), "refused", "accepted"),
             "line break in the user": (RSA.token(sub="a\nb"), "refused", "accepted"),
             "NUL in the user": (RSA.token(sub="admin\0x"), "refused", "accepted"),
             "half a character in the user": (RSA.token(sub="admin\ud83d"), "refused", "accepted"),
@@ -489,6 +470,8 @@ TOKEN_URL = "sasl.oauthbearer.token.endpoint.url"
       OWN + "sasl.jaas.config": MODULE + 'ssl.truststore.location="/none/ca.pem";'}, "ca.pem: No"),
     ({OWN + "sasl.server.callback.handler.class":
       PACKAGE + "internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"},
+     "sasl.oauthbearer.allow.unsigned=true allows"),
+    ({OWN + "sasl.server.callback.handler.class": "com.example.Gate"},
      "a Java class that decides who gets in"),
     ({OWN + "sasl.server.callback.handler.class":
       PACKAGE + "secured.OAuthBearerValidatorCallbackHandler"}, None),

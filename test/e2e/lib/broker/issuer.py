@@ -95,6 +95,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def respond(self, status, text):
         self.server.requests.append(self.path)
+        self.server.authorizations.append(self.headers.get("Authorization"))
         self.server.may_respond.wait()
         status, text = self.server.failure or (status, text)
         self.send_response(status)
@@ -132,7 +133,7 @@ class Issuer(http.server.ThreadingHTTPServer):
     def __init__(self, keys, certificate=None, trust=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.keys, self.life_s = list(keys), 600
-        self.requests, self.forms = [], []
+        self.requests, self.forms, self.authorizations = [], [], []
         self.failure = None  # the status and the body of every response
         self.may_respond = threading.Event()
         self.may_respond.set()

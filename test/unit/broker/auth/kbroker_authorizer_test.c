@@ -110,9 +110,9 @@ static struct question draw_question(struct rng *rng)
 {
     // The first two share their places in the cache, and connection 0 does not use it.
     static const struct kprincipal clients[] = {
-        {"ann", "10.0.0.1", 1}, {"bob", "10.0.0.2", 1 + KAUTHORIZER_VERDICTS},
-        {"ann", "10.0.0.2", 2}, {"bob", "10.0.0.1", 0},
-        {"eve", "10.0.0.3", 3}, {"admin", "10.0.0.1", 4},
+        {"ann", "10.0.0.1", 1, {0}}, {"bob", "10.0.0.2", 1 + KAUTHORIZER_VERDICTS, {0}},
+        {"ann", "10.0.0.2", 2, {0}}, {"bob", "10.0.0.1", 0, {0}},
+        {"eve", "10.0.0.3", 3, {0}}, {"admin", "10.0.0.1", 4, {0}},
     };
     static const char *const other_names[] = {"abcd", "ac", "c", "*a"};
     struct question q = {.who = PICK(rng, clients)};

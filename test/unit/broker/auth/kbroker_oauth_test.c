@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "broker/config/strimzi.h"
 #include "broker/limits.h"
 #include "broker/server/parts.h"
 #include "test/support/kbroker_rig.h"
@@ -147,6 +148,32 @@ static void test_the_last_keys_count_while_the_issuer_is_down(void **state)
     end(&w);
 }
 
+static void test_strimzis_keys_expire(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w,
+          "listener.name.token.oauthbearer.sasl.server.callback.handler.class=" KSTRIMZI_VALIDATOR
+          "\n"
+          "sasl.jaas.config=a.OAuthBearerLoginModule required oauth.check.issuer=false "
+          "oauth.jwks.endpoint.uri=\"https://issuer/keys\";\n");
+    const struct kissuer *keys = w.r->b->auth.issuers[1];
+    w.r->f->web.status = 200;
+    w.r->f->web.body = SLICE_LIT("{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"use\":\"sig\","
+                                 "\"x\":\"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY\","
+                                 "\"y\":\"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU\"}]}");
+    krig_pass_ms(w.r, 1000);
+    w.r->f->web.status = 503;
+    krig_pass_ms(w.r, 358000);
+    assert_int_equal(kissuer_keys(keys)->n, 1);
+    krig_pass_ms(w.r, 2000);
+    assert_int_equal(kissuer_keys(keys)->n, 0);
+    w.r->f->web.status = 200;
+    krig_pass_ms(w.r, 10000);
+    assert_int_equal(kissuer_keys(keys)->n, 1);
+    end(&w);
+}
+
 static void test_a_session_ends_with_its_token(void **state)
 {
     (void)state;
@@ -237,6 +264,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unknown_keys_are_fetched_at_a_limited_rate),
         cmocka_unit_test(test_the_last_keys_count_while_the_issuer_is_down),
+        cmocka_unit_test(test_strimzis_keys_expire),
         cmocka_unit_test(test_a_session_ends_with_its_token),
         cmocka_unit_test(test_the_longest_sessions_do_not_overflow),
         cmocka_unit_test(test_only_so_many_logins_wait_for_keys),

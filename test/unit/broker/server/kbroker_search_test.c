@@ -566,8 +566,9 @@ static void wrap(struct buf *frame, const char *user)
 {
     struct buf inner = *frame, principal = {0};
     kout_i16(&principal, 0);
-    kmsg_encode(&principal, (struct kmsg_form){&kmsg_default_principal_data, 0, true},
-                &(struct default_principal_data){SLICE_LIT("User"), slice_str(user), false});
+    kmsg_encode(
+        &principal, (struct kmsg_form){&kmsg_default_principal_data, 0, true},
+        &(struct default_principal_data){.type = SLICE_LIT("User"), .name = slice_str(user)});
     *frame = (struct buf){0};
     krig_put_request(frame, KAPI_envelope, 0, 1,
                      &(struct envelope_request){slice_skip(buf_slice(&inner), 4),

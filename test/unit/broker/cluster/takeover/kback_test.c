@@ -331,6 +331,22 @@ static void test_no_denial_is_lost_on_an_older_kafka(void **state)
     end(&r);
 }
 
+static void test_no_denial_for_a_group_is_lost(void **state)
+{
+    (void)state;
+    struct rig r;
+    begin(&r, 1);
+    put(&r, "/kafka-acl/Topic/t",
+        "{\"acls\":[{\"principal\":\"Group:g\",\"permissionType\":\"Deny\","
+        "\"operation\":\"Read\",\"host\":\"*\"}]}");
+    assert_int_equal(run_export(&r, 0), ERR_OK);
+    buf_put_u8(&r.x.notes, 0);
+    assert_non_null(strstr((const char *)r.x.notes.p, "Group:g matches no client of Kafka"));
+    ksettings_set(&r.set, SLICE_LIT("sasl.oauthbearer.groups.claim.name"), SLICE_LIT("groups"));
+    expect_refusal(&r, 0, "Kafka would ignore the ACL \"Deny Read *\" for Group:g");
+    end(&r);
+}
+
 static void test_folders_that_kafka_cannot_take_are_refused(void **state)
 {
     (void)state;
@@ -520,6 +536,7 @@ int main(void)
         cmocka_unit_test(test_the_way_back_reads_what_the_table_says),
         cmocka_unit_test(test_acls_of_similar_names_get_different_ids),
         cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
+        cmocka_unit_test(test_no_denial_for_a_group_is_lost),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),
         cmocka_unit_test(test_a_fault_at_every_file_call),
         cmocka_unit_test(test_a_snapshot_that_does_not_fit_takes_no_space),

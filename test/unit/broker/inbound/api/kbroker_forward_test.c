@@ -150,6 +150,49 @@ static void test_the_controller_authorizes_the_client(void **state)
     krig_free(&r);
 }
 
+// The Envelope of a console brings the groups.
+static void create_as_member(struct krig *r, uint32_t c, struct slice groups)
+{
+    struct buf inner = {0}, principal = {0};
+    kmessage_put_request(&inner, &(struct kapi_header){.key = KAPI_create_topics, .version = 4},
+                         &create_t);
+    kout_i16(&principal, 0);
+    kmsg_encode(
+        &principal, (struct kmsg_form){&kmsg_default_principal_data, 0, true},
+        &(struct default_principal_data){SLICE_LIT("User"), SLICE_LIT("ann"), false, groups});
+    krig_ask(
+        r, c, KAPI_envelope, 0, 1,
+        &(struct envelope_request){buf_slice(&inner), buf_slice(&principal), SLICE_LIT("0123")});
+    buf_fini(&inner);
+    buf_fini(&principal);
+}
+
+static void test_a_denial_for_a_group_holds_under_kafkas_controller(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting acls[] = {
+        {SLICE_LIT("User:ann"), SLICE_LIT("Allow Create *")},
+        {SLICE_LIT("Group:guests"), SLICE_LIT("Deny Create *")}};
+    struct krig *r = rig(STANDARD "super.users=User:ANONYMOUS\n");
+    krig_tell_entity(r, "acls/literal/Topic/t", acls, 2);
+    uint32_t c = krig_connect(r);
+    create_as_member(r, c, SLICE_LIT("guests\nstaff\n"));
+    assert_int_equal(((const struct create_topics_request *)oldest(r).msg)->topics_n, 0);
+    answer_inside(r, &(struct create_topics_response){0});
+    krig_turn(r);
+    const struct envelope_response *e = krig_answer(r, c, KAPI_envelope, 0, 1);
+    struct kin in = kin_of(slice_skip(e->response_data, sizeof(int32_t)));
+    const struct create_topics_response *a =
+        kmessage_get_response(&in, KAPI_create_topics, 4, SIZE_MAX, &r->mem);
+    assert_int_equal(a->topics->error_code, KERR_TOPIC_AUTHORIZATION_FAILED);
+
+    create_as_member(r, c, SLICE_LIT("staff\n"));
+    assert_int_equal(((const struct create_topics_request *)oldest(r).msg)->topics_n, 1);
+    assert_true(slice_eq(oldest(r).envelope.request_principal, SLICE_LIT("\0\0\5User\4ann\0\0")));
+    answer_created(r, 0, 0);
+    krig_free(&r);
+}
+
 static void test_a_user_of_the_console_stays_the_sender(void **state)
 {
     (void)state;
@@ -525,8 +568,8 @@ static void test_a_fenced_broker_names_another(void **state)
 
 static bool may_read(struct krig *r, const char *host)
 {
-    return kauthorize(&r->b->auth, (struct kprincipal){"ann", host, 0}, KACL_TOPIC, SLICE_LIT("t"),
-                      KACL_READ);
+    return kauthorize(&r->b->auth, (struct kprincipal){.user = "ann", .host = host}, KACL_TOPIC,
+                      SLICE_LIT("t"), KACL_READ);
 }
 
 static void test_ranges_of_hosts(void **state)
@@ -576,7 +619,7 @@ static void test_a_malformed_range_is_refused(void **state)
 static void test_who_may_write_to_some_topic(void **state)
 {
     (void)state;
-    const struct kprincipal ann = {"ann", "10.0.0.1", 0};
+    const struct kprincipal ann = {.user = "ann", .host = "10.0.0.1"};
     struct krig *r = rig(STANDARD "allow.everyone.if.no.acl.found=true\n");
     assert_true(kauthorize_any_write(&r->b->auth, ann));
     krig_tell_setting(r, "acls/prefixed/Topic/h", "User:bob", "Allow Write *");
@@ -597,6 +640,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_controller_authorizes_the_client),
+        cmocka_unit_test(test_a_denial_for_a_group_holds_under_kafkas_controller),
         cmocka_unit_test(test_a_user_of_the_console_stays_the_sender),
         cmocka_unit_test(test_a_new_topic_is_open_before_the_response),
         cmocka_unit_test(test_versions),
