@@ -194,7 +194,13 @@ enum {
     KLIMIT_SUBSCRIBED_TOPICS = 500000,
     // Names that one member of a consumer group or share group subscribes to. They are sorted.
     KLIMIT_MEMBER_TOPICS = 50000,
-    // Topics of all members of such a group, where those with the same subscribers count as one.
+    // Subtopologies of a streams group, and the names of topics in all of them. Finding the
+    // partitions of the repartition topics can take the product of both.
+    KLIMIT_SUBTOPOLOGIES = 2000,
+    KLIMIT_TOPOLOGY_TOPICS = 20000,
+    // Partitions that a heartbeat's response lists for the endpoints of a streams group.
+    KLIMIT_ENDPOINT_PARTITIONS = 200000,
+    // Topics of all members of a group, where those with the same subscribers count as one.
     KLIMIT_ASSIGNOR_TOPICS = 500000,
     // Of such groups' records that wait for one partition's replicas, with the held responses.
     KLIMIT_GROUP_BACKLOG_BYTES = 4 << 20,

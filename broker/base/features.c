@@ -11,15 +11,16 @@ const struct kfeatures kfeatures_supported = {
     .levels[KFEATURE_SHARE] = 2,
 
     .levels[KFEATURE_ELR] = 1,
+
+    .levels[KFEATURE_STREAMS] = 1,
 };
 
 const char *kfeature_name(enum kfeature feature)
 {
     static const char *const names[KFEATURES] = {
-        [KFEATURE_GROUP] = "group.version",
-        [KFEATURE_TRANSACTION] = "transaction.version",
-        [KFEATURE_SHARE] = "share.version",
-        [KFEATURE_ELR] = "eligible.leader.replicas.version",
+        [KFEATURE_GROUP] = "group.version",     [KFEATURE_TRANSACTION] = "transaction.version",
+        [KFEATURE_SHARE] = "share.version",     [KFEATURE_ELR] = "eligible.leader.replicas.version",
+        [KFEATURE_STREAMS] = "streams.version",
     };
     must(feature < KFEATURES);
     return names[feature];
@@ -36,7 +37,7 @@ enum kfeature kfeature_find(struct slice name)
 
 bool kfeature_is_only_of_kafka(struct slice name)
 {
-    return slice_eq_str(name, "streams.version") || slice_eq_str(name, "kraft.version");
+    return slice_eq_str(name, "kraft.version");
 }
 
 bool kfeatures_same_levels(const struct kfeatures *a, const struct kfeatures *b)

@@ -14,6 +14,7 @@ enum kfeature {
     KFEATURE_TRANSACTION, // 1: flexible records in __transaction_state; 2: KIP-890
     KFEATURE_SHARE,       // 1: share groups (KIP-932); 2: with dead letters
     KFEATURE_ELR,         // 1: eligible leader replicas (KIP-966)
+    KFEATURE_STREAMS,     // 1: streams groups (KIP-1071)
     KFEATURES
 };
 

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { KGROUP_TOPIC_NAME_MAX = 249 };
+enum { KGROUP_TOPIC_NAME_MAX = 249, KGROUP_TAGS_MAX = 255 };
 
 enum kgroup_assignor { KGROUP_UNIFORM, KGROUP_RANGE };
 
@@ -21,7 +21,7 @@ enum kgroup_migration {
 
 enum kgroup_reset { KGROUP_RESET_LATEST, KGROUP_RESET_EARLIEST, KGROUP_RESET_BY_DURATION };
 
-// What groups with the consumer protocol and share groups each have. All values fit into 32 bits.
+// What consumer groups, share groups and streams groups each have. All values fit into 32 bits.
 struct kgroup_members_config {
     int64_t session_ms, heartbeat_ms;
     int64_t assignment_ms; // the least time between two target assignments
@@ -29,7 +29,7 @@ struct kgroup_members_config {
 };
 
 struct kgroup_config {
-    struct kgroup_members_config consumer, share;
+    struct kgroup_members_config consumer, share, streams;
 
     // The consumer protocol.
     bool has_consumer_protocol; // group.coordinator.rebalance.protocols allows it
@@ -45,4 +45,12 @@ struct kgroup_config {
     bool may_renew;
     char dead_letter_topic[KGROUP_TOPIC_NAME_MAX + 1]; // "": none
     bool dead_letter_copies; // a dead letter has the key and the value of its record
+
+    // Streams groups.
+    bool has_streams_protocol;             // group.coordinator.rebalance.protocols allows it
+    int64_t standbys;                      // of each task with a changelog
+    int64_t initial_delay_ms;              // before the first assignment of a group that was empty
+    int64_t task_offsets_ms, recovery_lag; // members are only told these
+    int64_t warmups;                       // it is only checked
+    char rack_tags[KGROUP_TAGS_MAX + 1];   // that members should have, separated by commas
 };

@@ -97,6 +97,10 @@ static void find_group_contradictions(const struct ksettings *s, struct findings
          "should exceed group.consumer.heartbeat.interval.ms, or no member stays in its group");
     note(f, s->share_heartbeat_ms >= s->share_session_ms, "group.share.session.timeout.ms",
          "should exceed group.share.heartbeat.interval.ms, or no member stays in its group");
+    note(f, s->streams_heartbeat_ms >= s->streams_session_ms, "group.streams.session.timeout.ms",
+         "should exceed group.streams.heartbeat.interval.ms, or no member stays in its group");
+    note(f, strlen(s->streams_rack_tags) > KGROUP_TAGS_MAX,
+         "group.streams.rack.aware.assignment.tags", "has no effect: it is longer than 255 bytes");
     note(f,
          s->consumer_assignment_ms < s->consumer_assignment_min_ms ||
              s->consumer_assignment_ms > s->consumer_assignment_max_ms,

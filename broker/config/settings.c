@@ -269,7 +269,9 @@ static enum err split_dirs(struct ksettings *s, struct buf *why)
 static void read_group_protocols(struct ksettings *s)
 {
     for (struct slice rest = slice_str(s->group_protocols); rest.n;) {
-        s->has_consumer_protocol |= slice_eq_str(ksetting_next_word(&rest, ','), "consumer");
+        struct slice word = ksetting_next_word(&rest, ',');
+        s->has_consumer_protocol |= slice_eq_str(word, "consumer");
+        s->has_streams_protocol |= slice_eq_str(word, "streams");
     }
 }
 

@@ -134,7 +134,7 @@ struct ksettings {
     const struct kremote_settings *remote;     // NULL: this node has no store for tiered storage
     char **dirs;                               // of log.dirs
     size_t dirs_n;
-    bool has_consumer_protocol;
+    bool has_consumer_protocol, has_streams_protocol;
     unsigned assignors; // of group.consumer.assignors, as in struct kgroup_config
     enum kgroup_assignor default_assignor;
     bool is_broker, is_controller; // without process.roles, only is_broker

@@ -23,17 +23,24 @@ static void put_groups(const struct kbroker *b, struct kmetrics_page *p)
 {
     static const char all[] = "kafka_server_group_coordinator_metrics_group_count";
     static const char states[] = "kafka_server_group_coordinator_metrics_consumer_group_count";
+    static const char streams[] = "kafka_server_group_coordinator_metrics_streams_group_count";
     struct kgroup_stats s = kgroup_stats(b->coordinators.groups.core);
     const struct {
         const char *metric, *label;
         size_t n;
     } of[] = {{all, "protocol=\"classic\",", s.classic},
-              {all, "protocol=\"consumer\",", s.consumer},
+              {all, "protocol=\"consumer\",", s.consumer.all},
               {all, "protocol=\"share\",", s.share},
-              {states, "state=\"empty\",", s.empty},
-              {states, "state=\"assigning\",", s.assigning},
-              {states, "state=\"reconciling\",", s.reconciling},
-              {states, "state=\"stable\",", s.stable}};
+              {all, "protocol=\"streams\",", s.streams.all},
+              {states, "state=\"empty\",", s.consumer.empty},
+              {states, "state=\"assigning\",", s.consumer.assigning},
+              {states, "state=\"reconciling\",", s.consumer.reconciling},
+              {states, "state=\"stable\",", s.consumer.stable},
+              {streams, "state=\"empty\",", s.streams.empty},
+              {streams, "state=\"not_ready\",", s.streams.not_ready},
+              {streams, "state=\"assigning\",", s.streams.assigning},
+              {streams, "state=\"reconciling\",", s.streams.reconciling},
+              {streams, "state=\"stable\",", s.streams.stable}};
     for (size_t i = 0; i < sizeof(of) / sizeof(of[0]); i++) {
         if (!i || of[i].metric != of[i - 1].metric) {
             (void)prom_family(&p->prom, of[i].metric, "gauge", NULL);
@@ -42,7 +49,8 @@ static void put_groups(const struct kbroker *b, struct kmetrics_page *p)
         kmetrics_put(p, of[i].metric, (double)of[i].n);
     }
     prom_counter(&p->prom, "reeve_broker_group_assignments_total",
-                 "assignments of consumer groups and share groups", (double)s.assignments);
+                 "assignments of consumer groups, share groups and streams groups",
+                 (double)s.assignments);
     prom_counter(&p->prom, "reeve_broker_group_reloads_total",
                  "partitions of __consumer_offsets that were loaded again after a failed write",
                  (double)s.reloads);

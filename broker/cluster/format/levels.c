@@ -16,9 +16,9 @@ static const struct start {
     int release, step;
     int metadata_version; // Kafka's number for that release and step
 } starts[] = {
-    {KFEATURE_GROUP, 1, 400, 0, 22}, {KFEATURE_TRANSACTION, 2, 400, 2, 24},
-    {KFEATURE_ELR, 1, 401, 0, 26},   {KFEATURE_SHARE, 1, 402, 0, 28},
-    {KFEATURE_SHARE, 2, 404, 0, 31},
+    {KFEATURE_GROUP, 1, 400, 0, 22},   {KFEATURE_TRANSACTION, 2, 400, 2, 24},
+    {KFEATURE_ELR, 1, 401, 0, 26},     {KFEATURE_SHARE, 1, 402, 0, 28},
+    {KFEATURE_STREAMS, 1, 402, 1, 29}, {KFEATURE_SHARE, 2, 404, 0, 31},
 };
 enum { STARTS = sizeof(starts) / sizeof(*starts) };
 

@@ -78,10 +78,11 @@ static struct slice data_of(const struct kexport *x, uint32_t node)
 // The lowest metadata.version with which a release of Kafka has a level of a feature.
 static int16_t level_needed(enum kfeature f, int16_t level)
 {
-    return f == KFEATURE_ELR     ? KRAFT_LEVEL_ELR
-           : f != KFEATURE_SHARE ? KEXPORT_LEVEL_4_0
-           : level == 1          ? KEXPORT_LEVEL_4_1
-                                 : KEXPORT_LEVEL_4_4;
+    return f == KFEATURE_ELR       ? KRAFT_LEVEL_ELR
+           : f == KFEATURE_STREAMS ? KEXPORT_LEVEL_4_2
+           : f != KFEATURE_SHARE   ? KEXPORT_LEVEL_4_0
+           : level == 1            ? KEXPORT_LEVEL_4_1
+                                   : KEXPORT_LEVEL_4_4;
 }
 
 static int16_t former_level(const struct ktakeover_origin *o, const char *name)

@@ -43,7 +43,12 @@ struct kmsg_uuid kexport_id(const char *name);
 // ---- for the files export*.c
 
 // The first metadata.version of these releases.
-enum { KEXPORT_LEVEL_4_0 = 22, KEXPORT_LEVEL_4_1 = 26, KEXPORT_LEVEL_4_4 = 31 };
+enum {
+    KEXPORT_LEVEL_4_0 = 22,
+    KEXPORT_LEVEL_4_1 = 26,
+    KEXPORT_LEVEL_4_2 = 29,
+    KEXPORT_LEVEL_4_4 = 31
+};
 
 #define kexport_printf __attribute__((format(printf, 2, 3)))
 uint32_t kexport_find(struct kexport *x, const char *fmt, ...) kexport_printf; // below the root

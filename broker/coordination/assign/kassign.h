@@ -46,3 +46,32 @@ bool kassign_range(struct arena *a, const int32_t *partitions_of_topic, int32_t 
 // one or two, and all partitions get the same number of members.
 bool kassign_simple(struct arena *a, const int32_t *partitions_of_topic, int32_t topics_n,
                     struct kassign_member *members, int32_t members_n);
+
+// ---- streams groups
+
+// Tasks are numbered through the subtopologies, from 0.
+struct kassign_subtopology {
+    int32_t tasks;
+    bool is_stateful; // only such tasks get standbys
+};
+
+struct kassign_tasks {
+    int32_t *of;
+    int32_t n;
+};
+
+// A member of a streams group. Those of one process share the state that it has on its disk.
+struct kassign_thread {
+    struct slice id, process;
+    struct kassign_tasks active, standby; // the last target
+    struct kassign_tasks stored;          // other tasks whose state it has; may repeat any
+    struct kassign_tasks next_active, next_standby; // the result: sorted, in the arena
+};
+
+// Gives each task to one thread, and up to `standbys` copies of a stateful one to other processes.
+// The numbers of active tasks differ by one at most, and so do those of the stateful ones.
+// Processes get their share by their threads. A task that must move prefers a process with its
+// state. The time is about n log n for the tasks and their copies. Kafka: StickyTaskAssignor.
+void kassign_sticky(struct arena *a, const struct kassign_subtopology *subtopologies,
+                    int32_t subtopologies_n, int32_t standbys, struct kassign_thread *threads,
+                    int32_t threads_n);

@@ -7,9 +7,10 @@
 //   waiting      a JoinGroup waits only while the group prepares a rebalance or the member's record
 //                is being written; a SyncGroup waits only until the group is Stable
 //   deadlines    every wait for a client has a timer
-//   owners       a partition has at most one owner in a consumer group
+//   owners       a partition has at most one owner in a consumer group, and an active task in
+//                a streams group
 //   shares       a share group has no members during an operator's errand
-//   types        a consumer group or share group has no classic state
+//   types        a group of another type has no classic state
 //   offsets      every offset has a durable commit or one in flight
 //   memory       the byte counts match the objects
 //   partitions   a group is in the partition of its hash, and an unloaded partition has no groups
@@ -133,6 +134,7 @@ static void check_modern(const struct kgroup *g)
     must(!g->has_record);
     must(!s->is_replaced);
     must(!g->pending_members.n);
+    must(!s->streams == (g->type != KGROUP_STREAMS));
     if (s->share) {
         check_share(g, s->share);
     }
@@ -154,6 +156,15 @@ static void check_modern(const struct kgroup *g)
     must(members == 0);
 }
 
+static size_t count_exclusive(const struct kgroup *g, struct kmodern_partitions s)
+{
+    size_t n = 0;
+    for (int32_t i = 0; i < s.n; i++) {
+        n += kmodern_is_exclusive(g, &s.of[i]);
+    }
+    return n;
+}
+
 // A log that no coordinator has written may break this rule, so it is not part of kgroup_check().
 void kgroup_check_owners(const struct kgroup_coord *c)
 {
@@ -166,7 +177,8 @@ void kgroup_check_owners(const struct kgroup_coord *c)
         size_t owned = 0;
         const struct kmodern_member *m;
         TAILQ_FOREACH (m, &g->modern->members, link) {
-            owned += (size_t)m->current.assigned.n + (size_t)m->current.revoking.n;
+            owned +=
+                count_exclusive(g, m->current.assigned) + count_exclusive(g, m->current.revoking);
         }
         must(owned == g->modern->owned.n);
     }

@@ -7,6 +7,7 @@
 #include "broker/coordination/group/consumer/consumer.h"
 #include "broker/coordination/group/kgroup.h"
 #include "broker/coordination/group/share/share.h"
+#include "broker/coordination/group/streams/streams.h"
 
 // ---- describe.c
 
@@ -25,14 +26,6 @@ void kdelete_expired(struct kgroup_coord *c);
 // ---- outside.c
 
 void kgroup_on_offset_commit(struct kgroup_coord *c, const struct kcoord_request *r);
-
-// ---- streams.c
-
-// Notes a loaded record if it is of a streams group. `key` is what follows its number.
-void kstreams_take(struct kgroup_coord *c, int32_t partition, int16_t number, struct kin key,
-                   bool has_value);
-void kstreams_retire(struct kgroup *g); // after the load: adds the keys to g->leftovers
-void kstreams_drop(struct kgroup *g);
 
 // ---- subscription.c
 

@@ -27,7 +27,6 @@ void kgroup_drop(struct kgroup_coord *c, struct kgroup *g)
     knames_fini(&g->offsets);
     ktext_drop(&g->id.name);
     ktext_drop(&g->record);
-    kstreams_drop(g);
     buf_fini(&g->leftovers);
     mem_free(g);
 }
@@ -360,7 +359,7 @@ void kdelete_expired(struct kgroup_coord *c)
     if (!c->frame.parts_used) {
         return;
     }
-    kconsumer_downgrade_if_off(c, c->expiry_next);
+    kmodern_downgrade_if_off(c, c->expiry_next);
     bool is_here = kframe_state(&c->frame, c->expiry_next) == KFRAME_LOADED;
     for (struct kgroup *g = is_here ? TAILQ_FIRST(&c->parts[c->expiry_next].groups) : NULL, *next;
          g; g = next) {

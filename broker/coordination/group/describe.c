@@ -117,6 +117,16 @@ void kgroup_on_describe_groups(struct kgroup_coord *c, const struct kcoord_reque
     kframe_respond(&c->frame, r, a);
 }
 
+static void count_state(struct kgroup_states *s, const char *state)
+{
+    s->all++;
+    s->empty += strcmp(state, "Empty") == 0;
+    s->not_ready += strcmp(state, "NotReady") == 0;
+    s->assigning += strcmp(state, "Assigning") == 0;
+    s->reconciling += strcmp(state, "Reconciling") == 0;
+    s->stable += strcmp(state, "Stable") == 0;
+}
+
 struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
 {
     struct kgroup_stats s = {
@@ -125,13 +135,9 @@ struct kgroup_stats kgroup_stats(const struct kgroup_coord *c)
     for (const struct kgroup *g; (g = (struct kgroup *)knames_next(&c->groups, &at));) {
         s.classic += g->type == KGROUP_CLASSIC;
         s.share += g->type == KGROUP_SHARE;
-        if (g->type == KGROUP_CONSUMER) {
-            const char *state = kmodern_state_name(g);
-            s.consumer++;
-            s.empty += strcmp(state, "Empty") == 0;
-            s.assigning += strcmp(state, "Assigning") == 0;
-            s.reconciling += strcmp(state, "Reconciling") == 0;
-            s.stable += strcmp(state, "Stable") == 0;
+        if (g->type == KGROUP_CONSUMER || g->type == KGROUP_STREAMS) {
+            count_state(g->type == KGROUP_CONSUMER ? &s.consumer : &s.streams,
+                        kgroup_ops(g)->state_name(g));
         }
     }
     return s;
@@ -191,4 +197,13 @@ int64_t kgroup_committed(struct kgroup_coord *c, struct slice group_id, struct s
     const struct kgroup *g = kgroup_find(c, group_id);
     const struct koffset *o = g ? koffset_find(c, g, topic, partition) : NULL;
     return o && o->known ? o->offset : -1;
+}
+
+struct create_topics_request kgroup_missing_topics(const struct kgroup_coord *c,
+                                                   struct slice group_id, struct arena *a)
+{
+    const struct kgroup *g = kgroup_find(c, group_id);
+    const struct ktopology *t =
+        g && g->type == KGROUP_STREAMS ? g->modern->streams->topology : NULL;
+    return t ? ktopology_missing(t, a) : (struct create_topics_request){0};
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// kgroup: the coordinator of classic groups, consumer groups and share groups as a pure function:
+// kgroup: the coordinator of classic, consumer, share and streams groups as a pure function:
 // event in, actions out. One struct kgroup_coord serves the groups of all partitions of
 // __consumer_offsets that this broker leads.
 //
@@ -16,7 +16,7 @@
 //                                    result of their write
 //                                 <- RELOAD after a failed write of a consumer group
 //     TOPIC, TOPIC_GONE ->           each topic of the cluster, and each change of it
-//     FEATURES ->                    without group.version, consumer groups become classic ones
+//     FEATURES ->                    groups whose protocol is off become classic ones
 //                                 <- SHARE_STATE: initialize or delete the state of a share group
 //     SHARE_STATE (the results) ->
 //     TICK at the deadline ->        only a TICK ends a session or a rebalance
@@ -35,9 +35,13 @@ void kgroup_step(struct kgroup_coord *c, const struct kcoord_event *ev, struct k
 void kgroup_check(const struct kgroup_coord *c);        // invariants, after every step in tests
 void kgroup_check_owners(const struct kgroup_coord *c); // no partition has two owners
 
+struct kgroup_states {
+    size_t all, empty, not_ready, assigning, reconciling, stable;
+};
+
 struct kgroup_stats {
-    size_t classic, consumer, share;              // groups
-    size_t empty, assigning, reconciling, stable; // consumer groups
+    size_t classic, share; // groups
+    struct kgroup_states consumer, streams;
     size_t members_bytes;
     uint64_t assignments, reloads; // since the start
 };
@@ -57,3 +61,6 @@ bool kgroup_visit_positions(const struct kgroup_coord *c, int32_t partition,
 // Visits the offsets that the loaded groups have committed in a topic, in no order.
 void kgroup_visit_topic(const struct kgroup_coord *c, struct slice topic,
                         const struct kmsg_uuid *id, kgroup_position_fn *visit, void *ctx);
+// Returns the internal topics that a streams group lacks, with all their texts in the arena.
+struct create_topics_request kgroup_missing_topics(const struct kgroup_coord *c,
+                                                   struct slice group_id, struct arena *a);

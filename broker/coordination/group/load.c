@@ -56,7 +56,6 @@ static bool take_record(struct kgroup_coord *c, int32_t partition, struct slice 
         return take_offset(c, partition, &in, version, value, at);
     }
     if (version > KRECORDS_KEY_GROUP) {
-        kstreams_take(c, partition, version, in, value.p != NULL);
         return kmodern_replay(c, partition, version, &in, value);
     }
     struct group_metadata_key k;
@@ -173,7 +172,6 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
         if (g->modern && g->modern->is_replaced) {
             kmodern_retire(g);
         }
-        kstreams_retire(g);
         if (!error && !c->frame.parts[partition].failure && g->record.p &&
             !kclassic_restore(c, g)) {
             kframe_skip(&c->frame, partition, -1); // it keeps its offsets, and its members rejoin
@@ -191,7 +189,7 @@ void kload_end(struct kgroup_coord *c, int32_t partition, int16_t error)
     TAILQ_FOREACH (g, &part->groups, link) {
         start(c, g);
     }
-    kconsumer_downgrade_if_off(c, partition);
+    kmodern_downgrade_if_off(c, partition);
 }
 
 void kload_unload(struct kgroup_coord *c, int32_t partition)

@@ -10,7 +10,8 @@ enum { LATE_MS = 1000 };
 static const struct kgroup_ops *const types[KGROUP_TYPES] = {
     [KGROUP_CLASSIC] = &kclassic_ops,
     [KGROUP_CONSUMER] = &kconsumer_ops.group,
-    [KGROUP_SHARE] = &kshare_group_ops.group};
+    [KGROUP_SHARE] = &kshare_group_ops.group,
+    [KGROUP_STREAMS] = &kstreams_ops.group};
 
 struct kgroup_coord *kgroup_new(const struct kgroup_settings *s)
 {
@@ -121,6 +122,8 @@ static const struct {
     {KAPI_describe_share_group_offsets, kgroup_on_list_share_partitions},
     {KAPI_alter_share_group_offsets, kgroup_on_alter_share_offsets},
     {KAPI_delete_share_group_offsets, kgroup_on_delete_share_offsets},
+    {KAPI_streams_group_heartbeat, kgroup_on_streams_heartbeat},
+    {KAPI_streams_group_describe, kgroup_on_streams_describe},
 };
 
 static void on_request(struct kgroup_coord *c, const struct kcoord_request *r)
@@ -223,7 +226,7 @@ static void handle(struct kgroup_coord *c, const struct kcoord_event *ev)
         break;
     case KCOORD_FEATURES:
         for (int32_t i = 0; i < c->frame.parts_n; i++) {
-            kconsumer_downgrade_if_off(c, i);
+            kmodern_downgrade_if_off(c, i);
         }
         break;
     case KCOORD_TOPIC:

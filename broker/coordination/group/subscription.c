@@ -37,6 +37,16 @@ static void take_modern(struct ksubscription *s, struct kgroup_coord *c, const s
     }
 }
 
+static void take_topology(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g)
+{
+    const struct ktopology *t = kgroup_members(g) ? g->modern->streams->topology : NULL;
+    for (int32_t i = 0; t && i < t->topics_n; i++) {
+        if (t->topics[i].reader) {
+            add(s, c, t->topics[i].name);
+        }
+    }
+}
+
 static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct slice metadata)
 {
     struct kin in = kin_of(metadata);
@@ -54,7 +64,9 @@ static bool take_topics(struct ksubscription *s, struct kgroup_coord *c, struct 
 void ksubscription_init(struct ksubscription *s, struct kgroup_coord *c, const struct kgroup *g)
 {
     *s = (struct ksubscription){0};
-    if (g->modern) {
+    if (g->type == KGROUP_STREAMS) {
+        take_topology(s, c, g);
+    } else if (g->modern) {
         take_modern(s, c, g);
     }
     if (!g->members_n) {

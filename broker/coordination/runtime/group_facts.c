@@ -13,3 +13,9 @@ int64_t kgroup_facts_offset(const struct kcoordinators *rt, struct slice group_i
 {
     return kgroup_committed(rt->groups.core, group_id, topic, partition);
 }
+
+struct create_topics_request kgroup_facts_missing_topics(const struct kcoordinators *rt,
+                                                         struct slice group_id, struct arena *a)
+{
+    return kgroup_missing_topics(rt->groups.core, group_id, a);
+}

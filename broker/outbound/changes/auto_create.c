@@ -15,7 +15,16 @@ enum {
     BATCH_TOPICS = 100,
     BATCH_PARTITIONS = 2000, // They refuse a request for more than 10,000 as a whole.
     WAIT_MS = 1000,          // for the response; a new topic takes some milliseconds
+    FAILED_MS = 10000,       // a failure is reported so long, before the next attempt
     DELETED_MS = 5000        // after a deletion, for clients that check its result
+};
+
+// A topic that is to be created.
+struct order {
+    struct slice name;
+    struct ktopic_shape shape;
+    struct ktopic_shape asked; // the same, but -1 where Kafka's controllers take their default
+    struct kconfig own;
 };
 
 struct creation {
@@ -76,32 +85,25 @@ static int64_t share_of(const struct kadmin *admin, struct ktopic_shape s)
     return (s.partitions * s.replicas + brokers - 1) / brokers;
 }
 
-// Logs the reason if the topic cannot be created at present. The client retries.
-static bool is_possible(const struct kadmin *admin, struct slice name, struct ktopic_shape s)
+// Whether the topic can be created at present. The client retries.
+static bool is_possible(const struct kadmin *admin, const struct order *o, struct buf *why)
 {
     int64_t brokers = kplacement_count(admin).members, files = admin->loop->files.max;
-    if (admin->auto_create.is_held && !kinternal_topic_is(admin, name)) {
-        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
-                 "topic %.*s is not created yet, because a restore from the bucket may need its "
-                 "name",
-                 SLICE_ARG(name));
+    if (admin->auto_create.is_held && !kinternal_topic_is(admin, o->name)) {
+        buf_fmt(why, "it has to wait, because a restore from the bucket may need its name");
         return false;
     }
-    if (brokers < s.replicas) {
-        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
-                 "cannot create topic %.*s: its replication factor is %lld, and the cluster has "
-                 "fewer brokers",
-                 SLICE_ARG(name), (long long)s.replicas);
+    if (brokers < o->shape.replicas) {
+        buf_fmt(why, "its replication factor is %lld, and the cluster has fewer brokers",
+                (long long)o->shape.replicas);
         return false;
     }
-    int64_t share = share_of(admin, s);
-    int64_t most = kinternal_topic_is(admin, name)
+    int64_t share = share_of(admin, o->shape);
+    int64_t most = kinternal_topic_is(admin, o->name)
                        ? kopen_files_logs_max(files)
                        : kopen_files_partitions_max(files, admin->loop->files.connections);
     if (admin->meta->topics.replicas_here + admin->auto_create.replicas_here + share > most) {
-        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0,
-                 "cannot create topic %.*s: " KOPEN_FILES_TEXT, SLICE_ARG(name), (long long)files,
-                 (long long)most);
+        buf_fmt(why, KOPEN_FILES_TEXT, (long long)files, (long long)most);
         return false;
     }
     return true;
@@ -119,21 +121,21 @@ static int64_t if_given(const struct kadmin *admin, struct slice name, const cha
     return kinternal_topic_is(admin, name) || ksettings_is_given(admin->set, key) ? n : -1;
 }
 
-static bool obeys_policy(const struct kadmin *admin, struct slice name, struct ktopic_shape s,
-                         struct kconfig own, bool logs)
+static struct order order_of(const struct kadmin *admin, struct slice name)
 {
+    struct order o = {.name = name, .shape = shape_of(admin, name)};
+    o.asked = o.shape;
     if (krules_of(admin->meta)->forwards_admin) {
-        s.partitions = if_given(admin, name, "num.partitions", s.partitions);
-        s.replicas = if_given(admin, name, "default.replication.factor", s.replicas);
+        o.asked.partitions = if_given(admin, name, "num.partitions", o.shape.partitions);
+        o.asked.replicas = if_given(admin, name, "default.replication.factor", o.shape.replicas);
     }
-    struct buf why = {0};
-    bool obeys = kpolicy_allows_topic(admin->meta, name, s.partitions, s.replicas, own, &why);
-    if (!obeys && logs) {
-        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
-                 SLICE_ARG(name), SLICE_ARG(buf_slice(&why)));
-    }
-    buf_fini(&why);
-    return obeys;
+    return o;
+}
+
+static bool obeys_policy(const struct kadmin *admin, const struct order *o, struct buf *why)
+{
+    return kpolicy_allows_topic(admin->meta, o->name, o->asked.partitions, o->asked.replicas,
+                                o->own, why);
 }
 
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
@@ -141,9 +143,27 @@ int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
     if (collides(admin, name)) {
         return KERR_INVALID_TOPIC;
     }
-    return obeys_policy(admin, name, shape_of(admin, name), (struct kconfig){0}, false)
-               ? KERR_LEADER_NOT_AVAILABLE
-               : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+    struct order o = order_of(admin, name);
+    struct buf why = {0};
+    bool obeys = obeys_policy(admin, &o, &why);
+    buf_fini(&why);
+    return obeys ? KERR_LEADER_NOT_AVAILABLE : KERR_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+static void log_failure(const struct kadmin *admin, struct slice name, struct slice why)
+{
+    log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
+             SLICE_ARG(name), SLICE_ARG(why));
+}
+
+static void note_failure(struct kadmin *admin, struct slice name, struct slice why)
+{
+    struct kauto_create *a = &admin->auto_create;
+    struct kcreation_failure *f = &a->failures[a->failures_n++ % KAUTO_CREATE_FAILURES];
+    f->until = mono_add_ms(admin->env->now, FAILED_MS);
+    snprintf(f->topic, sizeof(f->topic), "%.*s", SLICE_ARG(name));
+    snprintf(f->why, sizeof(f->why), "%.*s", SLICE_ARG(why));
+    log_failure(admin, name, why);
 }
 
 static void report(const struct creation *c, bool is_sure)
@@ -168,8 +188,7 @@ static void end_creation(struct creation *c, int16_t error, struct slice text)
         report(c, !error);
     }
     if (error && error != KERR_TOPIC_ALREADY_EXISTS && !kloop_is_stopping(admin->loop)) {
-        log_some(&admin->env->log, LOG_WARN, LOG_MANY, 0, "cannot create topic %.*s: %.*s",
-                 SLICE_ARG(c->topic), SLICE_ARG(text.n ? text : slice_str(kerr_name(error))));
+        note_failure(admin, c->topic, text.n ? text : slice_str(kerr_name(error)));
     }
     if (error) {
         forget(&admin->auto_create, c);
@@ -241,18 +260,17 @@ static bool may_join(const struct kcreation_batch *b, const struct ksender *by, 
            memcmp(of->address.ip, by->address.ip, sizeof(of->address.ip)) == 0;
 }
 
-static void forward(struct kadmin *admin, const struct kcluster_topic *t, struct ktopic_shape s,
+static void forward(struct kadmin *admin, const struct kcluster_topic *t, const struct order *o,
                     struct ksender by)
 {
     struct kauto_create *a = &admin->auto_create;
-    bool joins = a->batch && may_join(a->batch, &by, s.partitions);
+    bool joins = a->batch && may_join(a->batch, &by, o->shape.partitions);
     struct kcreation_batch *b = a->batch = joins ? a->batch : batch_new(admin, by);
     struct create_topics_request_topic *to = &b->request.topics[b->request.topics_n++];
-    b->partitions += s.partitions;
+    b->partitions += o->shape.partitions;
     to->name = arena_copy(&b->mem, t->name);
-    to->num_partitions = (int32_t)if_given(admin, t->name, "num.partitions", s.partitions);
-    to->replication_factor =
-        (int16_t)if_given(admin, t->name, "default.replication.factor", s.replicas);
+    to->num_partitions = (int32_t)o->asked.partitions;
+    to->replication_factor = (int16_t)o->asked.replicas;
     to->configs = kmsg_make(&b->mem, &kmsg_create_topics_request_config, t->settings_n);
     for (int32_t i = 0; i < t->settings_n; i++) {
         to->configs[to->configs_n++] = (struct create_topics_request_config){
@@ -281,54 +299,142 @@ static struct creation *creation_new(struct kadmin *admin, struct slice name, st
     return c;
 }
 
-static bool create(struct kadmin *admin, struct slice name, const struct kcluster_setting *settings,
-                   int32_t settings_n, struct ksender by)
+static void copy_settings(struct kcluster_change *change, struct kconfig own)
+{
+    struct kcluster_setting *all = arena_alloc(&change->mem, (size_t)own.own_n * sizeof(*all));
+    for (int32_t i = 0; i < own.own_n; i++) {
+        all[i] = (struct kcluster_setting){arena_copy(&change->mem, own.own[i].key),
+                                           arena_copy(&change->mem, own.own[i].value)};
+    }
+    change->topic.settings = all;
+    change->topic.settings_n = own.own_n;
+}
+
+static bool create(struct kadmin *admin, const struct order *o, struct ksender by, struct buf *why)
 {
     struct kauto_create *a = &admin->auto_create;
-    struct ktopic_shape s = shape_of(admin, name);
-    if (a->creations.n == KLIMIT_AUTO_CREATIONS || find(a, name) || collides(admin, name) ||
-        !obeys_policy(admin, name, s, (struct kconfig){settings, settings_n}, true) ||
-        !is_possible(admin, name, s)) {
+    if (a->creations.n == KLIMIT_AUTO_CREATIONS || find(a, o->name) || collides(admin, o->name)) {
         return false; // the client retries
     }
-    struct kcluster_change *change = kchange_message(admin, KCLUSTER_CREATE, name);
-    if (kinternal_topic_is(admin, name)) {
-        kinternal_topic_configure(admin, change);
-    } else if (settings_n) {
-        size_t size = (size_t)settings_n * sizeof(*settings);
-        change->topic.settings = memcpy(arena_alloc(&change->mem, size), settings, size);
-        change->topic.settings_n = settings_n;
+    if (!obeys_policy(admin, o, why) || !is_possible(admin, o, why)) {
+        log_failure(admin, o->name, buf_slice(why));
+        return false;
     }
-    struct creation *c = creation_new(admin, name, by);
+    struct kcluster_change *change = kchange_message(admin, KCLUSTER_CREATE, o->name);
+    if (kinternal_topic_is(admin, o->name)) {
+        kinternal_topic_configure(admin, change);
+    } else if (o->own.own_n) {
+        copy_settings(change, o->own);
+    }
+    struct creation *c = creation_new(admin, o->name, by);
     knames_put(&a->creations, &c->name);
     if (krules_of(admin->meta)->forwards_admin) {
-        a->replicas_here += c->replicas_here = (int32_t)share_of(admin, s);
-        forward(admin, &change->topic, s, by);
+        a->replicas_here += c->replicas_here = (int32_t)share_of(admin, o->shape);
+        forward(admin, &change->topic, o, by);
         kcluster_change_free(&change);
         return true;
     }
-    int32_t n = (int32_t)s.partitions;
+    int32_t n = (int32_t)o->shape.partitions;
     a->replicas_here += c->replicas_here = kbrokers_count_own(
-        admin->meta, kplacement_assign(admin, change, n, (int32_t)s.replicas), n);
+        admin->meta, kplacement_assign(admin, change, n, (int32_t)o->shape.replicas), n);
     kchange_await(admin, &c->change, change, on_result, c);
     kchange_send(admin, change);
     return true;
 }
 
+static bool create_by_default(struct kadmin *admin, struct slice name, struct kconfig own,
+                              struct ksender by)
+{
+    struct order o = order_of(admin, name);
+    o.own = own;
+    struct buf why = {0};
+    bool has_begun = create(admin, &o, by, &why);
+    buf_fini(&why);
+    return has_begun;
+}
+
 bool kauto_create_topic(struct kadmin *admin, struct slice name)
 {
-    return create(admin, name, NULL, 0, (struct ksender){0});
+    return create_by_default(admin, name, (struct kconfig){0}, (struct ksender){0});
 }
 
 bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client)
 {
-    return create(admin, name, NULL, 0, client);
+    return create_by_default(admin, name, (struct kconfig){0}, client);
 }
 
 bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
                              const struct kcluster_setting *settings, int32_t settings_n)
 {
-    return create(admin, name, settings, settings_n, (struct ksender){0});
+    return create_by_default(admin, name, (struct kconfig){settings, settings_n},
+                             (struct ksender){0});
+}
+
+// ---- topics that a client describes
+
+static bool check_topic(const struct kadmin *admin, const struct create_topics_request_topic *q,
+                        struct buf *why)
+{
+    const struct ktopic *t = ktopics_get(&admin->meta->topics, q->name);
+    if (t) {
+        buf_fmt(why, "%s", t->image->deleting ? "it is being deleted" : "");
+        return false;
+    }
+    if (!ktopic_name_is_valid(q->name) || kinternal_topic_is(admin, q->name) ||
+        collides(admin, q->name)) {
+        buf_fmt(why,
+                "its name is invalid or reserved, or collides with another: '.' counts as '_'");
+    } else if (q->num_partitions < 1 || q->num_partitions > KLIMIT_TOPIC_PARTITIONS) {
+        buf_fmt(why, "a topic has 1 to %d partitions", KLIMIT_TOPIC_PARTITIONS);
+    } else if (q->replication_factor < 1 && q->replication_factor != -1) {
+        buf_fmt(why, "a partition has at least 1 replica");
+    } else if (q->configs_n > KLIMIT_CHANGES) {
+        buf_fmt(why, "more than %d settings", KLIMIT_CHANGES);
+    }
+    const struct kcreation_failure *all = admin->auto_create.failures;
+    for (size_t i = 0; !why->n && i < KAUTO_CREATE_FAILURES; i++) {
+        if (admin->env->now.ns < all[i].until.ns && slice_eq_str(q->name, all[i].topic)) {
+            buf_fmt(why, "%s", all[i].why);
+        }
+    }
+    return !why->n;
+}
+
+static bool check_settings(const struct kadmin *admin, const struct order *o, struct buf *why)
+{
+    for (int32_t i = 0; i < o->own.own_n; i++) {
+        struct kcluster_setting x = o->own.own[i];
+        if (kconfig_own((struct kconfig){o->own.own, i}, x.key).p) {
+            buf_fmt(why, "it has the setting %.*s twice", SLICE_ARG(x.key));
+            return false;
+        }
+        if (!kconfig_check(admin->meta, x.key, x.value, why)) {
+            return false;
+        }
+        buf_clear(why);
+    }
+    return kconfig_check_all(admin->meta, o->name, o->own, why);
+}
+
+bool kauto_create_topic_as(struct kadmin *admin, const struct create_topics_request_topic *q,
+                           struct ksender client, struct buf *why)
+{
+    if (!check_topic(admin, q, why)) {
+        return false;
+    }
+    struct order o = order_of(admin, q->name);
+    o.shape.partitions = o.asked.partitions = q->num_partitions;
+    if (q->replication_factor != -1) {
+        o.shape.replicas = o.asked.replicas = q->replication_factor;
+    }
+    struct kcluster_setting *settings = mem_alloc(((size_t)q->configs_n + 1) * sizeof(*settings));
+    for (int32_t i = 0; i < q->configs_n; i++) {
+        settings[i] = (struct kcluster_setting){q->configs[i].name, q->configs[i].value};
+    }
+    o.own = (struct kconfig){settings, q->configs_n};
+    bool has_begun = check_settings(admin, &o, why) && create(admin, &o, client, why);
+    mem_free(settings);
+    return has_begun;
 }
 
 // ---- requests that wait

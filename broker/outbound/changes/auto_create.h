@@ -10,9 +10,12 @@
 #pragma once
 
 #include "broker/base/purgatory.h"
+#include "broker/metadata/topics.h"
 #include "broker/outbound/changes/forward.h"
 #include "broker/outbound/changes/internal_topics.h"
 #include "broker/wire/api.h"
+
+enum { KAUTO_CREATE_FAILURES = 16 };
 
 struct kauto_create {
     struct knames creations;       // in progress, by the folded names of their topics
@@ -20,6 +23,12 @@ struct kauto_create {
     bool is_slow;                  // the last response had to be sent before its topic existed
     struct kcreation_batch *batch; // the latest request for Kafka's controllers, or NULL
     struct mono deleted_until;     // a while after topics have been deleted
+    // The latest creations that have failed after they had begun, for the next one who asks.
+    struct kcreation_failure {
+        struct mono until;
+        char topic[KTOPIC_NAME_MAX + 1], why[256];
+    } failures[KAUTO_CREATE_FAILURES];
+    size_t failures_n;
     bool
         is_held; // a restore from the bucket may need any name, so only internal topics are created
 };
@@ -31,9 +40,13 @@ void kauto_create_fini(struct kauto_create *a);
 bool kauto_create_topic(struct kadmin *admin, struct slice name);
 // The same for a client. Kafka's controllers then apply her ACLs and quotas, not the broker's.
 bool kauto_create_topic_for(struct kadmin *admin, struct slice name, struct ksender client);
-// The same with settings, whose texts must be constants.
+// The same with valid settings.
 bool kauto_create_topic_with(struct kadmin *admin, struct slice name,
                              const struct kcluster_setting *settings, int32_t settings_n);
+// The same for a client that says how: with its partitions, its replicas or -1, and any settings.
+// If it returns false, `why` explains it, unless the creation is in progress or has to wait.
+bool kauto_create_topic_as(struct kadmin *admin, const struct create_topics_request_topic *q,
+                           struct ksender client, struct buf *why);
 // The error for a Metadata request that names a topic which may be created, and does not exist.
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name);
 // Waits until the topics that a Metadata request names are created. `is_first`: the request has

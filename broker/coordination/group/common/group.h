@@ -11,7 +11,7 @@
 #include "broker/coordination/group/common/catalog.h"
 #include "broker/coordination/group/common/settings.h"
 
-enum kgroup_type { KGROUP_CLASSIC, KGROUP_CONSUMER, KGROUP_SHARE, KGROUP_TYPES };
+enum kgroup_type { KGROUP_CLASSIC, KGROUP_CONSUMER, KGROUP_SHARE, KGROUP_STREAMS, KGROUP_TYPES };
 
 enum {
     KGROUP_ASSIGNORS = KGROUP_RANGE + 1,
@@ -73,11 +73,10 @@ struct kgroup {
         int32_t delay_ms; // of the timer
         int32_t left_ms;
     } initial;
-    struct slice record;   // while loading: the latest one of the group
-    bool lacks_leader;     // that record has members but no leader, which asks for a rebalance
-    struct knames streams; // while loading: for streams.c
-    // The keys of a former group with this id, whose records are still in the log: a streams group,
-    // or a consumer group or share group that an earlier release has replaced with a classic one.
+    struct slice record; // while loading: the latest one of the group
+    bool lacks_leader;   // that record has members but no leader, which asks for a rebalance
+    // The keys of a former group with this id, whose records are still in the log, because an
+    // earlier release has replaced it without tombstones.
     struct buf leftovers;
     size_t touched; // its position in kgroup_coord.touched, from 1; 0 if it is not listed
 };
@@ -191,5 +190,7 @@ int16_t kmemory_refuse(const struct kgroup *g, const char *what, const char *lim
 int16_t kmemory_admit_members(const struct kgroup *g, size_t bytes, const char **limit);
 // The sizes are the growth of the committed offsets and of those in open transactions.
 int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_offsets_bytes);
-// The list of a share group's partitions counts like offsets.
-int16_t kmemory_admit_share_topics(const struct kgroup *g, size_t bytes);
+// What outlives the members counts like offsets: a share group's partitions, and a topology.
+// Logs and returns `error` if it does not fit, or returns 0.
+int16_t kmemory_admit_lasting(const struct kgroup *g, const char *what, size_t bytes,
+                              int16_t error);

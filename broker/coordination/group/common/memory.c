@@ -81,9 +81,8 @@ int16_t kmemory_admit_offsets(const struct kgroup *g, size_t bytes, size_t txn_o
     return KERR_NONE;
 }
 
-int16_t kmemory_admit_share_topics(const struct kgroup *g, size_t bytes)
+int16_t kmemory_admit_lasting(const struct kgroup *g, const char *what, size_t bytes, int16_t error)
 {
     bool fits = g->coord->offsets_bytes + bytes <= share(g->coord, KLIMIT_OFFSETS_BYTES);
-    return fits ? KERR_NONE
-                : kmemory_refuse(g, "a topic", KLIMIT_NAME(OFFSETS_BYTES), KERR_POLICY_VIOLATION);
+    return fits ? KERR_NONE : kmemory_refuse(g, what, KLIMIT_NAME(OFFSETS_BYTES), error);
 }

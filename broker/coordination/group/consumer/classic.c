@@ -69,7 +69,7 @@ static void join(struct kgroup *g, const struct kcoord_request *r, struct slice 
     const struct join_group_request *q = r->msg;
     struct kgroup_coord *c = g->coord;
     int32_t others = g->modern->members_n - g->modern->classic_n; // of the consumer protocol
-    struct kmodern_member *m = kconsumer_take_over(g, id, q->group_instance_id);
+    struct kmodern_member *m = kmodern_take_over(g, id, q->group_instance_id, NULL);
     bool differs = kmodern_differs(m, v);
     refresh_targets(g, differs && kmodern_update(g, KGROUP_CONSUMER, id, v));
     m = kmodern_find(g, id);
@@ -262,13 +262,8 @@ bool kconsumer_serve_classic(struct kgroup *g, const struct kcoord_request *r)
         on_leave_group(g, r);
     } else if (kgroup_members(g)) {
         on_join_group(g, r);
-    } else if (((const struct join_group_request *)r->msg)->member_id.n) {
-        refuse_join(g->coord, r, KERR_UNKNOWN_MEMBER_ID);
-    } else if (!kwrites_may_begin(g->coord, g->part)) {
-        refuse_join(g->coord, r, KERR_COORDINATOR_NOT_AVAILABLE);
     } else {
-        kconsumer_end(g); // an empty group takes the type of its first member
-        return false;
+        return kmodern_serve_first_join(g, r);
     }
     return true;
 }

@@ -20,18 +20,13 @@ bool kconsumer_serve_classic(struct kgroup *g, const struct kcoord_request *r);
 // ---- convert.c
 
 struct slice kconsumer_make_id(struct kgroup_coord *c);
-// Returns the member that a join continues, or NULL. It replaces another one of that instance id.
-struct kmodern_member *kconsumer_take_over(struct kgroup *g, struct slice id,
-                                           struct slice instance);
 // Converts a classic group with members. Returns why that is refused, or NULL. *may_retry says
 // whether the obstacle passes by itself.
 const char *kconsumer_upgrade(struct kgroup *g, bool *may_retry);
 // Converts a group that has only classic members, if that is allowed, and one without members if
 // the protocol is off. Returns whether it did.
 bool kconsumer_downgrade(struct kgroup *g);
-void kconsumer_downgrade_if_off(struct kgroup_coord *c, int32_t partition); // all its groups
-// Replaces the records of a consumer group with that of its classic fields.
-void kconsumer_end(struct kgroup *g);
+bool kconsumer_is_off(const struct kgroup *g);
 
 // ---- embedded.c
 

@@ -22,21 +22,6 @@ struct slice kconsumer_make_id(struct kgroup_coord *c)
     return slice_of(text, LENGTH);
 }
 
-struct kmodern_member *kconsumer_take_over(struct kgroup *g, struct slice id, struct slice instance)
-{
-    struct kmodern_member *old = kmodern_find_instance(g, instance), *m = kmodern_find(g, id);
-    if (!old || old == m) {
-        return m;
-    }
-    if (m) { // it has had another instance id, or none
-        kmodern_remove(m);
-        kmodern_refresh(g, true);
-    }
-    kgroup_log(g->coord, g, LOG_INFO, "%.*s replaces the static member %.*s", SLICE_ARG(id),
-               SLICE_ARG(instance));
-    return kmodern_replace(old, id);
-}
-
 // ---- from classic to consumer
 
 // A classic member as it will be stored.
@@ -204,7 +189,7 @@ const char *kconsumer_upgrade(struct kgroup *g, bool *may_retry)
 
 // ---- from consumer to classic
 
-static bool is_off(const struct kgroup *g)
+bool kconsumer_is_off(const struct kgroup *g)
 {
     struct kgroup_config config = kgroup_config(g->coord, g->id.name);
     return !kconsumer_is_on(g->coord, &config);
@@ -218,7 +203,8 @@ static bool may_downgrade(const struct kgroup *g)
         return false;
     }
     enum kgroup_migration policy = kgroup_config(g->coord, g->id.name).migration;
-    return (policy == KGROUP_MIGRATION_BOTH || policy == KGROUP_MIGRATION_DOWNGRADE || is_off(g)) &&
+    return (policy == KGROUP_MIGRATION_BOTH || policy == KGROUP_MIGRATION_DOWNGRADE ||
+            kconsumer_is_off(g)) &&
            ksupports_any(&s->supports, s->members_n, first->protocols, first->protocols_n);
 }
 
@@ -254,8 +240,8 @@ static size_t record_size(const struct kgroup *g)
 bool kconsumer_downgrade(struct kgroup *g)
 {
     struct kgroup_coord *c = g->coord;
-    if (!kgroup_members(g) && is_off(g)) {
-        kconsumer_end(g);
+    if (!kgroup_members(g) && kconsumer_is_off(g)) {
+        kmodern_become_classic(g);
         return true;
     }
     if (!may_downgrade(g)) {
@@ -273,32 +259,7 @@ bool kconsumer_downgrade(struct kgroup *g)
     kgroup_log(c, g, LOG_INFO, "it becomes a classic group with its %d members", g->members_n);
     g->generation = g->modern->epoch > 0 ? g->modern->epoch : 1;
     g->state = KGROUP_STABLE;
-    kconsumer_end(g);
+    kmodern_become_classic(g);
     kgroup_rebalance(c, g, "the last member of the consumer protocol has gone");
     return true;
-}
-
-// An earlier release reads only classic records. Without one, it would count the retention of a
-// group's offsets from their commits, and delete those of idle partitions at once.
-void kconsumer_downgrade_if_off(struct kgroup_coord *c, int32_t partition)
-{
-    struct kgroup_part *part = &c->parts[partition];
-    bool is_loaded = kframe_state(&c->frame, partition) == KFRAME_LOADED;
-    for (struct kgroup *g = is_loaded ? TAILQ_FIRST(&part->groups) : NULL; g;
-         g = TAILQ_NEXT(g, link)) {
-        if (g->type == KGROUP_CONSUMER && is_off(g) && kwrites_may_begin(c, part)) {
-            kconsumer_downgrade(g);
-        }
-    }
-}
-
-void kconsumer_end(struct kgroup *g)
-{
-    kmodern_put_tombstones(g);
-    ktext_set(&g->protocol_type, SLICE_LIT("consumer"));
-    g->since_ms = g->coord->frame.wall.ms;
-    kmemory_count_group(g, true);
-    struct group_metadata_value v = krecords_value_of(g, false);
-    v.leader = SLICE_NULL;
-    kclassic_put_record(g, &v);
 }

@@ -80,18 +80,14 @@ void kgroup_on_consumer_describe(struct kgroup_coord *c, const struct kcoord_req
     struct kgroup *shown = NULL;
     for (struct consumer_group_describe_response_group *to = a->groups;
          to < a->groups + a->groups_n; to++) {
-        to->error_code = kgroup_status(c, to->group_id, false);
-        struct kgroup *g = to->error_code ? NULL : kgroup_find(c, to->group_id);
-        if (g && g->type == KGROUP_CONSUMER && kwrites_have_room(g->part)) {
+        struct kgroup *g;
+        to->error_code =
+            kmodern_find_shown(c, to->group_id, KGROUP_CONSUMER, &g, &to->error_message);
+        if (g) {
             describe(c, g, to);
             to->authorized_operations =
                 q->include_authorized_operations ? KGROUP_OPERATIONS : to->authorized_operations;
             shown = g;
-        } else if (g && g->type == KGROUP_CONSUMER) {
-            to->error_code = KERR_COORDINATOR_LOAD_IN_PROGRESS; // clients retry
-        } else if (!to->error_code) {
-            to->error_code = KERR_GROUP_ID_NOT_FOUND;
-            to->error_message = kgroup_not_found(c, to->group_id, KGROUP_CONSUMER);
         }
     }
     if (shown) {

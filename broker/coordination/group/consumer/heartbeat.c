@@ -7,14 +7,8 @@
 #include "broker/coordination/group/consumer/consumer.h"
 
 enum {
-    EPOCH_JOIN = 0,
-    EPOCH_LEAVE = -1,
-    EPOCH_STATIC_LEAVE = -2, // the member keeps its partitions for a successor
     VERSION_OWN_ID = 1,
     SHOWN_PATTERN_BYTES = 512, // in a message, which is cut and has the reason last
-    // A member that waits for partitions is told to ask again this soon. Kafka lets it wait for its
-    // next regular heartbeat, and nobody consumes those partitions meanwhile.
-    WAITING_INTERVAL_MS = 500
 };
 
 struct heartbeat {
@@ -50,9 +44,9 @@ bool kconsumer_is_on(const struct kgroup_coord *c, const struct kgroup_config *c
 // Kafka: GroupCoordinatorService.throwIfConsumerGroupHeartbeatRequestIsInvalid
 static const char *fault_of(const struct consumer_group_heartbeat_request *q, int16_t version)
 {
-    bool joins = q->member_epoch == EPOCH_JOIN;
+    bool joins = q->member_epoch == KMODERN_JOIN;
     bool needs_id =
-        version >= VERSION_OWN_ID || q->member_epoch > 0 || q->member_epoch == EPOCH_LEAVE;
+        version >= VERSION_OWN_ID || q->member_epoch > 0 || q->member_epoch == KMODERN_LEAVE;
     const struct {
         bool applies;
         const char *text;
@@ -67,8 +61,8 @@ static const char *fault_of(const struct consumer_group_heartbeat_request *q, in
          "TopicPartitions must be empty when (re-)joining."},
         {joins && !q->subscribed_topic_names && !q->subscribed_topic_regex.p,
          "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."},
-        {q->member_epoch == EPOCH_STATIC_LEAVE && !q->instance_id.p, "InstanceId can't be null."},
-        {q->member_epoch < EPOCH_STATIC_LEAVE, "MemberEpoch is invalid."},
+        {q->member_epoch == KMODERN_STATIC_LEAVE && !q->instance_id.p, "InstanceId can't be null."},
+        {q->member_epoch < KMODERN_STATIC_LEAVE, "MemberEpoch is invalid."},
     };
     for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
         if (faults[i].applies) {
@@ -122,7 +116,7 @@ static bool check_request(struct heartbeat *h)
 static bool find_group(struct heartbeat *h)
 {
     struct slice id = h->q->group_id;
-    bool joins = h->q->member_epoch == EPOCH_JOIN;
+    bool joins = h->q->member_epoch == KMODERN_JOIN;
     h->g = kgroup_find(h->c, id);
     if (!h->g && !joins) {
         return refuse(h, KERR_GROUP_ID_NOT_FOUND, "%s %.*s not found.",
@@ -143,64 +137,19 @@ static bool find_group(struct heartbeat *h)
 static bool find_member(struct heartbeat *h)
 {
     const struct consumer_group_heartbeat_request *q = h->q;
-    struct kmodern_member *of_instance = kmodern_find_instance(h->g, q->instance_id);
-    h->m = of_instance ? of_instance : kmodern_find(h->g, q->member_id);
-    if (q->member_epoch == EPOCH_JOIN) {
-        // A classic member cannot say that it has left for a while.
-        bool is_taken = of_instance && !kmodern_is_classic(of_instance) &&
-                        of_instance->current.epoch != EPOCH_STATIC_LEAVE;
-        // The member itself may have missed the response to its join, or have been fenced.
-        return !is_taken || slice_eq(h->m->id.name, q->member_id) ||
-               refuse(h, KERR_UNRELEASED_INSTANCE_ID,
-                      "Static member %.*s with instance id %.*s cannot join the group because the "
-                      "instance id is owned by %.*s member.",
-                      SLICE_ARG(q->member_id), SLICE_ARG(q->instance_id), SLICE_ARG(h->m->id.name));
-    }
-    if (q->instance_id.p && !of_instance) {
-        return refuse(h, KERR_UNKNOWN_MEMBER_ID, "Instance id %.*s is unknown.",
-                      SLICE_ARG(q->instance_id));
-    }
-    if (!h->m) {
-        return refuse(h, KERR_UNKNOWN_MEMBER_ID, "Member %.*s is not a member of group %.*s.",
-                      SLICE_ARG(q->member_id), SLICE_ARG(q->group_id));
-    }
-    return slice_eq(h->m->id.name, q->member_id) ||
-           refuse(h, KERR_FENCED_INSTANCE_ID,
-                  "Static member %.*s with instance id %.*s was fenced by member %.*s.",
-                  SLICE_ARG(q->member_id), SLICE_ARG(q->instance_id), SLICE_ARG(h->m->id.name));
+    struct slice *message = &h->a->error_message;
+    int16_t error =
+        kmodern_identify(h->g, q->member_id, q->instance_id, q->member_epoch, &h->m, message);
+    h->a->error_code =
+        error ? error
+              : kmodern_check_epoch(h->m, q->member_epoch, h->owned.of ? &h->owned : NULL, message);
+    return !h->a->error_code;
 }
 
-// A member that has missed a response still has its previous epoch. It may go on if it owns no
-// partition that it has lost since.
-static bool check_epoch(struct heartbeat *h)
-{
-    int32_t epoch = h->q->member_epoch;
-    if (epoch <= EPOCH_JOIN || epoch == h->m->current.epoch) {
-        return true;
-    }
-    const struct kmodern_current *now = &h->m->current;
-    bool may = epoch < now->epoch && epoch == now->previous_epoch && h->owned.of;
-    for (int32_t i = 0; may && i < h->owned.n; i++) {
-        may = kmodern_partitions_find(now->assigned, &h->owned.of[i]) != NULL;
-    }
-    return may || refuse(h, KERR_FENCED_MEMBER_EPOCH,
-                         "The consumer group member has a %s member epoch (%d) than the one known "
-                         "by the group coordinator (%d). The member must abandon all its "
-                         "partitions and rejoin.",
-                         epoch > now->epoch ? "greater" : "smaller", epoch, now->epoch);
-}
-
-// The member keeps its session while its heartbeats cannot be served.
 static bool check_log(struct heartbeat *h)
 {
-    if (kwrites_may_begin(h->c, h->g->part)) {
-        return true;
-    }
-    if (h->m && h->q->member_epoch > 0) {
-        kmodern_renew_session(h->m, &h->config);
-    }
-    h->a->error_code = KERR_COORDINATOR_NOT_AVAILABLE;
-    return false;
+    h->a->error_code = kmodern_check_log(h->g, h->q->member_epoch > 0 ? h->m : NULL, &h->config);
+    return !h->a->error_code;
 }
 
 // Returns the member's record with the changes of the request.
@@ -218,11 +167,11 @@ static struct kmodern_metadata metadata_of(const struct heartbeat *h)
     v.subscribed_topic_names_n = q->subscribed_topic_names_n;
     // A request that joins has the whole subscription. Kafka lets the successor of a static member
     // inherit the part that it leaves out.
-    if (q->subscribed_topic_regex.p || q->member_epoch == EPOCH_JOIN) {
+    if (q->subscribed_topic_regex.p || q->member_epoch == KMODERN_JOIN) {
         v.subscribed_topic_regex =
             q->subscribed_topic_regex.p ? q->subscribed_topic_regex : SLICE_LIT("");
     }
-    if (!v.subscribed_topic_names && q->member_epoch == EPOCH_JOIN) {
+    if (!v.subscribed_topic_names && q->member_epoch == KMODERN_JOIN) {
         v.subscribed_topic_names = arena_alloc(&h->c->frame.mem, sizeof(struct slice));
     }
     return v;
@@ -257,36 +206,13 @@ static bool check_change(struct heartbeat *h)
     if (!check_pattern(h, v.subscribed_topic_regex)) {
         return false;
     }
-    if (h->q->member_epoch == EPOCH_JOIN || kmodern_differs(h->m, &v)) {
+    if (h->q->member_epoch == KMODERN_JOIN || kmodern_differs(h->m, &v)) {
         h->a->error_code = kmodern_admit(g, h->m, h->q->member_id, &v, &h->a->error_message);
     }
     return !h->a->error_code;
 }
 
 // ---- changes
-
-static void leave(struct heartbeat *h)
-{
-    struct kmodern_member *m = h->m;
-    h->a->member_id = h->q->member_id;
-    h->a->member_epoch = h->q->member_epoch;
-    if (h->q->member_epoch == EPOCH_LEAVE) {
-        kgroup_log(h->c, h->g, LOG_INFO, "%.*s leaves", SLICE_ARG(m->id.name));
-        kmodern_remove(m);
-        kmodern_on_members_left(h->g);
-        return;
-    }
-    struct kmodern_current next = {.epoch = EPOCH_STATIC_LEAVE,
-                                   .previous_epoch = m->current.previous_epoch,
-                                   .state = m->current.state,
-                                   .assigned = kmodern_partitions_join(
-                                       h->c, m->current.assigned, (struct kmodern_partitions){0})};
-    for (int32_t i = 0; i < next.assigned.n; i++) {
-        next.assigned.of[i].epoch = 0; // the successor may commit them in any epoch
-    }
-    kmodern_put_current(h->g, m->id.name, &next);
-    ktimers_clear(&h->c->frame.timers, &m->deadline);
-}
 
 // Returns the member's id. A classic group has become a consumer group, unless that is refused.
 static struct slice join(struct heartbeat *h)
@@ -302,7 +228,7 @@ static struct slice join(struct heartbeat *h)
         return SLICE_NULL;
     }
     struct slice id = q->member_id.n ? q->member_id : kconsumer_make_id(h->c);
-    h->m = kconsumer_take_over(h->g, id, q->instance_id);
+    h->m = kmodern_take_over(h->g, id, q->instance_id, NULL);
     return id;
 }
 
@@ -334,7 +260,7 @@ static void stay(struct heartbeat *h, struct slice id)
     h->a->member_id = id;
     h->a->member_epoch = m->current.epoch;
     h->a->heartbeat_interval_ms =
-        is_waiting(m) && interval_ms > WAITING_INTERVAL_MS ? WAITING_INTERVAL_MS : interval_ms;
+        is_waiting(m) && interval_ms > KMODERN_WAITING_MS ? KMODERN_WAITING_MS : interval_ms;
     // An assignment is repeated until the member confirms it. Kafka repeats it only for a request
     // with all fields, which librdkafka does not send after a heartbeat has timed out.
     m->epoch_confirms = changed ? m->current.epoch != epoch : m->epoch_confirms;
@@ -367,11 +293,13 @@ void kgroup_on_consumer_heartbeat(struct kgroup_coord *c, const struct kcoord_re
             kmodern_partitions_decode(c, &kmsg_consumer_group_heartbeat_request_topic_partition,
                                       q->topic_partitions, q->topic_partitions_n, 0);
     }
-    bool is_valid = find_group(&h) && find_member(&h) && check_epoch(&h) && check_log(&h);
+    bool is_valid = find_group(&h) && find_member(&h) && check_log(&h);
     if (is_valid && q->member_epoch < 0) {
-        leave(&h);
+        h.a->member_id = q->member_id;
+        h.a->member_epoch = q->member_epoch;
+        kmodern_leave(h.m, q->member_epoch);
     } else if (is_valid && check_change(&h)) {
-        struct slice id = q->member_epoch == EPOCH_JOIN ? join(&h) : q->member_id;
+        struct slice id = q->member_epoch == KMODERN_JOIN ? join(&h) : q->member_id;
         if (id.p) {
             stay(&h, id);
         }

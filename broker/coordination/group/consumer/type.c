@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The operations of consumer groups: their records, and who may commit and fetch their offsets.
+// The operations of consumer groups: mostly the forms of their records.
 #include "broker/coordination/group/consumer/consumer.h"
 
 static const struct kmsg_struct *const topics =
@@ -49,63 +49,14 @@ static void put(struct kgroup *g, enum kmodern_record record, struct slice name,
     kmodern_put(g, KGROUP_CONSUMER, record, name, value);
 }
 
-// A commit from an older epoch counts if the member has owned each of its partitions since then.
-// So a commit does not fail just because a heartbeat has overtaken it.
-static bool has_owned_all(const struct kmodern_member *m, const struct kwaiter *t)
+static bool key_of(const struct kgroup *g, struct slice topic, int32_t index,
+                   struct kmodern_partition *key)
 {
-    const struct offset_commit_request *q = t->request->msg;
-    const struct offset_commit_request_partition *p;
-    for (struct kcommit_cursor at = {-1, -1, -1}; (p = kcommit_next(t, &at));) {
-        const struct kcatalog_topic *topic =
-            kcatalog_get(&m->group->coord->catalog, q->topics[at.topic].name);
-        if (!topic || !topic->partitions) {
-            return false;
-        }
-        struct kmodern_partition key = {topic->id, p->partition_index, 0};
-        const struct kmodern_partition *owned = kmodern_partitions_find(m->current.assigned, &key);
-        owned = owned ? owned : kmodern_partitions_find(m->current.revoking, &key);
-        if (!owned || owned->epoch > q->generation_id_or_member_epoch) {
-            return false;
-        }
+    const struct kcatalog_topic *t = kcatalog_get(&g->coord->catalog, topic);
+    if (t && t->partitions) {
+        *key = (struct kmodern_partition){t->id, index, 0};
     }
-    return true;
-}
-
-// Kafka: ConsumerGroup.validateOffsetCommit
-static int16_t check_commit(const struct kgroup *g, const struct kwaiter *t)
-{
-    const struct kcoord_request *r = t->request;
-    const struct offset_commit_request *q = r->msg;
-    int32_t epoch = q->generation_id_or_member_epoch;
-    if ((epoch < 0 && !kgroup_members(g)) ||
-        (r->in_txn && epoch == -1 && !q->member_id.n && !q->group_instance_id.p)) {
-        return KERR_NONE;
-    }
-    const struct kmodern_member *m = kmodern_find(g, q->member_id);
-    if (!m) {
-        return KERR_UNKNOWN_MEMBER_ID;
-    }
-    if (!r->in_txn && !kmodern_is_classic(m) && r->version < KCOMMIT_WITH_MEMBER_EPOCH) {
-        return KERR_UNSUPPORTED_VERSION;
-    }
-    if (epoch == m->current.epoch || (epoch < m->current.epoch && has_owned_all(m, t))) {
-        return KERR_NONE;
-    }
-    bool is_old = kmodern_is_classic(m) || (r->in_txn && r->version < KCOMMIT_WITH_TOPIC_IDS);
-    return is_old ? KERR_ILLEGAL_GENERATION : KERR_STALE_MEMBER_EPOCH;
-}
-
-// Clients that are no members name none. Kafka: ConsumerGroup.validateOffsetFetch
-static int16_t check_fetch(const struct kgroup *g, const struct offset_fetch_request_group *q)
-{
-    if (!q->member_id.p && q->member_epoch < 0) {
-        return KERR_NONE;
-    }
-    const struct kmodern_member *m = kmodern_find(g, q->member_id);
-    return !m                                    ? KERR_UNKNOWN_MEMBER_ID
-           : q->member_epoch == m->current.epoch ? KERR_NONE
-           : kmodern_is_classic(m)               ? KERR_ILLEGAL_GENERATION
-                                                 : KERR_STALE_MEMBER_EPOCH;
+    return t && t->partitions;
 }
 
 static const struct kgroup_members_config *config_of(const struct kgroup_config *all)
@@ -117,8 +68,8 @@ const struct kmodern_ops kconsumer_ops = {
     .group = {.name = "consumer",
               .state_name = kmodern_state_name,
               .visit_positions = koffset_visit_all,
-              .check_commit = check_commit,
-              .check_fetch = check_fetch,
+              .check_commit = kmodern_check_commit,
+              .check_fetch = kmodern_check_fetch,
               .bytes = kmodern_bytes,
               .confirm = kmodern_repeat_epoch,
               .serve_classic = kconsumer_serve_classic},
@@ -135,4 +86,6 @@ const struct kmodern_ops kconsumer_ops = {
     .config = config_of,
     .is_exclusive = true,
     .drops_topics = true,
-    .downgrade = kconsumer_downgrade};
+    .downgrade = kconsumer_downgrade,
+    .is_off = kconsumer_is_off,
+    .key_of = key_of};

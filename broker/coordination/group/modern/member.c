@@ -1,8 +1,88 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The members of consumer groups and share groups: how they join, change, leave and move toward
-// their targets.
+// How members join, change, leave and move toward their targets.
 #include "broker/coordination/group/modern/modern.h"
+
+// ---- who sends a heartbeat
+
+__attribute__((format(printf, 4, 5))) static int16_t refuse(const struct kgroup *g,
+                                                            struct slice *message, int16_t error,
+                                                            const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    *message = kgroup_message(g->coord, fmt, ap);
+    va_end(ap);
+    return error;
+}
+
+int16_t kmodern_identify(const struct kgroup *g, struct slice id, struct slice instance,
+                         int32_t epoch, struct kmodern_member **m, struct slice *message)
+{
+    struct kmodern_member *of_instance = kmodern_find_instance(g, instance);
+    *m = of_instance ? of_instance : kmodern_find(g, id);
+    if (epoch != KMODERN_JOIN && instance.p && !of_instance) {
+        return refuse(g, message, KERR_UNKNOWN_MEMBER_ID, "Instance id %.*s is unknown.",
+                      SLICE_ARG(instance));
+    }
+    if (epoch != KMODERN_JOIN && !*m) {
+        return refuse(g, message, KERR_UNKNOWN_MEMBER_ID,
+                      "Member %.*s is not a member of group %.*s.", SLICE_ARG(id),
+                      SLICE_ARG(g->id.name));
+    }
+    // A member that joins again may have missed the response to its join, or have been fenced.
+    if (!of_instance || slice_eq(of_instance->id.name, id)) {
+        return KERR_NONE;
+    }
+    if (epoch != KMODERN_JOIN) {
+        return refuse(g, message, KERR_FENCED_INSTANCE_ID,
+                      "Static member %.*s with instance id %.*s was fenced by member %.*s.",
+                      SLICE_ARG(id), SLICE_ARG(instance), SLICE_ARG(of_instance->id.name));
+    }
+    // A classic member cannot say that it has left for a while.
+    if (kmodern_is_classic(of_instance) || of_instance->current.epoch == KMODERN_STATIC_LEAVE) {
+        return KERR_NONE;
+    }
+    return refuse(g, message, KERR_UNRELEASED_INSTANCE_ID,
+                  "Static member %.*s with instance id %.*s cannot join the group because the "
+                  "instance id is owned by %.*s member.",
+                  SLICE_ARG(id), SLICE_ARG(instance), SLICE_ARG(of_instance->id.name));
+}
+
+// A member that has missed a response still has its previous epoch. It may go on if it owns no
+// partition that it has lost since.
+int16_t kmodern_check_epoch(const struct kmodern_member *m, int32_t epoch,
+                            const struct kmodern_partitions *owned, struct slice *message)
+{
+    if (epoch <= KMODERN_JOIN || epoch == m->current.epoch) {
+        return KERR_NONE;
+    }
+    const struct kmodern_current *now = &m->current;
+    bool may = epoch < now->epoch && epoch == now->previous_epoch && owned;
+    for (int32_t i = 0; may && i < owned->n; i++) {
+        may = kmodern_partitions_find(now->assigned, &owned->of[i]) != NULL;
+    }
+    if (may) {
+        return KERR_NONE;
+    }
+    return refuse(m->group, message, KERR_FENCED_MEMBER_EPOCH,
+                  "The %s group member has a %s member epoch (%d) than the one known by the group "
+                  "coordinator (%d). The member must abandon all its partitions and rejoin.",
+                  kgroup_ops(m->group)->name, epoch > now->epoch ? "greater" : "smaller", epoch,
+                  now->epoch);
+}
+
+int16_t kmodern_check_log(const struct kgroup *g, struct kmodern_member *m,
+                          const struct kgroup_config *config)
+{
+    if (kwrites_may_begin(g->coord, g->part)) {
+        return KERR_NONE;
+    }
+    if (m) {
+        kmodern_renew_session(m, config);
+    }
+    return KERR_COORDINATOR_NOT_AVAILABLE;
+}
 
 // ---- joining and changing
 
@@ -128,23 +208,51 @@ void kmodern_remove(struct kmodern_member *m)
     forget_pattern_if_unused(g, pattern);
 }
 
+static void next_epoch(struct kgroup *g)
+{
+    if (kmodern_ops(g)->next_epoch) {
+        kmodern_ops(g)->next_epoch(g);
+    } else {
+        kmodern_refresh(g, true);
+    }
+}
+
 void kmodern_on_members_left(struct kgroup *g)
 {
     if (kmodern_ops(g)->downgrade && kmodern_ops(g)->downgrade(g)) {
         return;
     }
-    kmodern_refresh(g, true);
+    next_epoch(g);
     if (!g->modern->members_n) {
         kmodern_put_assignment_epoch(g, g->modern->epoch, g->coord->frame.wall.ms);
     }
 }
 
-// The old member goes first, because Kafka's loader allows no second owner of a partition.
-struct kmodern_member *kmodern_replace(struct kmodern_member *m, struct slice id)
+void kmodern_leave(struct kmodern_member *m, int32_t epoch)
 {
     struct kgroup *g = m->group;
-    struct kgroup_coord *c = g->coord;
-    struct arena *mem = &c->frame.mem;
+    if (epoch == KMODERN_LEAVE) {
+        kgroup_log(g->coord, g, LOG_INFO, "%.*s leaves", SLICE_ARG(m->id.name));
+        kmodern_remove(m);
+        kmodern_on_members_left(g);
+        return;
+    }
+    struct kmodern_current next = {
+        .epoch = KMODERN_STATIC_LEAVE,
+        .previous_epoch = m->current.previous_epoch,
+        .state = m->current.state,
+        .assigned =
+            kmodern_partitions_join(g->coord, m->current.assigned, (struct kmodern_partitions){0})};
+    for (int32_t i = 0; i < next.assigned.n; i++) {
+        next.assigned.of[i].epoch = 0; // the successor may commit them in any epoch
+    }
+    kmodern_put_current(g, m->id.name, &next);
+    ktimers_clear(&g->coord->frame.timers, &m->deadline);
+}
+
+static const struct kmodern_metadata *copy_metadata(const struct kmodern_member *m)
+{
+    struct arena *mem = &m->group->coord->frame.mem;
     struct kmodern_metadata v = kmodern_metadata_of(m);
     v.subscribed_topic_names = kcatalog_list_names(m->subscription->names, mem);
     v.subscribed_topic_names_n = m->subscription->names.n;
@@ -156,6 +264,14 @@ struct kmodern_member *kmodern_replace(struct kmodern_member *m, struct slice id
     for (int32_t i = 0; i < v.subscribed_topic_names_n; i++) {
         v.subscribed_topic_names[i] = arena_copy(mem, v.subscribed_topic_names[i]);
     }
+    return memcpy(arena_alloc(mem, sizeof(v)), &v, sizeof(v));
+}
+
+// The old member goes first, because Kafka's loader allows no second owner of a partition.
+static struct kmodern_member *replace(struct kmodern_member *m, struct slice id, const void *record)
+{
+    struct kgroup *g = m->group;
+    struct kgroup_coord *c = g->coord;
     const struct kmodern_partitions none = {0};
     struct kmodern_partitions target = kmodern_partitions_join(c, m->target, none);
     struct kmodern_current current = {
@@ -164,10 +280,26 @@ struct kmodern_member *kmodern_replace(struct kmodern_member *m, struct slice id
         .revoking = kmodern_partitions_join(c, m->current.revoking, none)};
     keep_group(g);
     put_tombstones(m);
-    kmodern_put_metadata(g, g->type, id, &v);
+    kmodern_ops(g)->put(g, KMODERN_METADATA, id, record);
     kmodern_put_target(g, id, target);
     kmodern_put_current(g, id, &current);
     return kmodern_find(g, id);
+}
+
+struct kmodern_member *kmodern_take_over(struct kgroup *g, struct slice id, struct slice instance,
+                                         const void *record)
+{
+    struct kmodern_member *old = kmodern_find_instance(g, instance), *m = kmodern_find(g, id);
+    if (!old || old == m) {
+        return m;
+    }
+    if (m) { // it has had another instance id, or none
+        kmodern_remove(m);
+        next_epoch(g);
+    }
+    kgroup_log(g->coord, g, LOG_INFO, "%.*s replaces the static member %.*s", SLICE_ARG(id),
+               SLICE_ARG(instance));
+    return replace(old, id, record ? record : copy_metadata(old));
 }
 
 // ---- reconciliation. Kafka: CurrentAssignmentBuilder
@@ -191,7 +323,7 @@ static struct kmodern_partitions subscribed(const struct kmodern_member *m,
     return kept;
 }
 
-static bool owns_any(const struct kmodern_partitions *owned, struct kmodern_partitions s)
+bool kmodern_owns_any(const struct kmodern_partitions *owned, struct kmodern_partitions s)
 {
     bool found = !owned && s.n;
     for (int32_t i = 0; owned && !found && i < s.n; i++) {
@@ -224,7 +356,7 @@ static struct kmodern_current next_of(const struct kmodern_member *m,
     const struct kgroup *g = m->group;
     struct kmodern_partitions target = subscribed(m, m->target);
     struct kmodern_current next = divide(m, target);
-    if (kmodern_ops(g)->is_exclusive && owns_any(owned, next.revoking)) {
+    if (kmodern_ops(g)->is_exclusive && kmodern_owns_any(owned, next.revoking)) {
         return next;
     }
     next.epoch = g->modern->assignment_epoch;
@@ -263,11 +395,25 @@ static void watch_revocation(struct kmodern_member *m)
     }
 }
 
+bool kmodern_advance(struct kmodern_member *m, const struct kmodern_current *next)
+{
+    const struct kmodern_current *now = &m->current;
+    bool changed = !kmodern_partitions_equal(next->assigned, now->assigned);
+    if (changed || next->epoch != now->epoch || next->state != now->state ||
+        !kmodern_partitions_equal(next->revoking, now->revoking)) {
+        kmodern_put_current(m->group, m->id.name, next);
+        if (!kmodern_is_classic(m)) {
+            watch_revocation(m);
+        }
+    }
+    return changed;
+}
+
 bool kmodern_reconcile(struct kmodern_member *m, const struct kmodern_partitions *owned,
                        bool subscription_changed)
 {
     const struct kmodern_current *now = &m->current;
-    bool is_revoking = now->state == KMODERN_UNREVOKED && owns_any(owned, now->revoking);
+    bool is_revoking = now->state == KMODERN_UNREVOKED && kmodern_owns_any(owned, now->revoking);
     if (!subscription_changed && (is_revoking || kmodern_is_reconciled(m))) {
         return false;
     }
@@ -278,15 +424,7 @@ bool kmodern_reconcile(struct kmodern_member *m, const struct kmodern_partitions
     } else {
         next = next_of(m, owned);
     }
-    bool changed = !kmodern_partitions_equal(next.assigned, now->assigned);
-    if (changed || next.epoch != now->epoch || next.state != now->state ||
-        !kmodern_partitions_equal(next.revoking, now->revoking)) {
-        kmodern_put_current(m->group, m->id.name, &next);
-        if (!kmodern_is_classic(m)) {
-            watch_revocation(m);
-        }
-    }
-    return changed;
+    return kmodern_advance(m, &next);
 }
 
 // ---- time

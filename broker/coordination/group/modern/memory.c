@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Counts and limits the memory of the members of consumer groups and share groups.
+// Counts and limits the memory of the members of all groups but the classic ones.
 #include "broker/coordination/group/modern/modern.h"
 #include "broker/limits.h"
 
@@ -21,8 +21,8 @@ void kmemory_count_modern_member(struct kmodern_member *m, bool exists)
 {
     const struct kmodern_metadata *v = &m->metadata;
     int32_t owned = m->current.assigned.n + m->current.revoking.n;
-    size_t bytes = sizeof(*m) + 4 * (size_t)KMEMORY_OVERHEAD + m->id.name.n + v->instance_id.n +
-                   v->rack_id.n + v->client_id.n + v->server_assignor.n +
+    size_t bytes = sizeof(*m) + 4 * (size_t)KMEMORY_OVERHEAD + m->own_bytes + m->id.name.n +
+                   v->instance_id.n + v->rack_id.n + v->client_id.n + v->server_assignor.n +
                    kprotocols_size(m->protocols, m->protocols_n) + m->subscription->text_bytes +
                    (size_t)m->subscription->names.n * sizeof(void *) +
                    (m->subscription->pattern ? m->subscription->pattern->text.name.n : 0) +

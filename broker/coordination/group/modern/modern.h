@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kmodern: a group whose partitions the coordinator assigns, so a consumer group (KIP-848)
-// or a share group (KIP-932). Kafka: ModernGroup.
+// struct kmodern: a group whose partitions the coordinator assigns, so a consumer group (KIP-848),
+// a share group (KIP-932) or a streams group (KIP-1071). Kafka: ModernGroup.
 //
 // Three epochs order its changes:
 //
@@ -13,7 +13,7 @@
 // A request puts records, each of which takes effect at once, and its response is held back until
 // they are committed. If their write fails, the partition is loaded again (writes.c).
 //
-// A heartbeat of either type of group takes these steps:
+// A heartbeat of a consumer group or share group takes these steps:
 //
 //   kwrites_may_begin      else COORDINATOR_NOT_AVAILABLE
 //   kmodern_admit          the limits, if kmodern_differs()
@@ -26,6 +26,17 @@
 
 #include "broker/coordination/assign/kassign.h"
 #include "broker/coordination/group/classic/classic.h"
+
+// The epochs with which a heartbeat joins and leaves.
+enum {
+    KMODERN_JOIN = 0,
+    KMODERN_LEAVE = -1,
+    KMODERN_STATIC_LEAVE = -2 // the member keeps its partitions for a successor
+};
+
+// A member that waits for partitions is told to ask again this soon. Kafka lets it wait for its
+// next regular heartbeat, and nobody consumes those partitions meanwhile.
+enum { KMODERN_WAITING_MS = 500 };
 
 // A member's record. That of a share group has only rack, client and topics.
 #define kmodern_metadata consumer_group_member_metadata_value
@@ -98,6 +109,8 @@ struct kmodern_member {
         enum kmodern_member_state state;
         struct kmodern_partitions assigned, revoking;
     } current;
+    struct kstreams_member *streams; // in a streams group, while it has `metadata`
+    size_t own_bytes;                // of that
     struct ktimer session;
     struct ktimer deadline; // for a revocation, or for a classic member's JoinGroup or SyncGroup
     size_t bytes;           // as last counted
@@ -119,12 +132,14 @@ struct kmodern {
     int32_t members_n, classic_n, targets_n;
     int32_t votes[KGROUP_ASSIGNORS]; // members that ask for each assignor
     struct kshare_group *share;      // of a share group, or NULL
+    struct kstreams_group *streams;  // of a streams group, or NULL
     // The rest is not stored.
     uint64_t topics_seen;     // kcatalog.changes when `topics_hash` was last compared
     int32_t refused_epoch;    // its targets exceed a limit
     bool has_expired_members; // in this step
     bool is_replaced;         // while loading: a classic group's record or tombstone has followed
     struct mono refused_at;   // when those targets were refused
+    const char *refused_by;   // that limit
 };
 
 // The kinds of records, in the order in which a group's tombstones are written.
@@ -134,7 +149,7 @@ enum kmodern_record {
     KMODERN_ASSIGNMENT_EPOCH, // of the group
     KMODERN_METADATA,         // of a member
     KMODERN_PATTERN,          // of a consumer group's regular expression
-    KMODERN_TOPICS, // of a share group: its share partitions; of a consumer group: from Kafka 4.0
+    KMODERN_TOPICS, // share partitions, a topology, or a consumer group's topics from Kafka 4.0
     KMODERN_EPOCH,
     KMODERN_RECORDS
 };
@@ -148,7 +163,8 @@ struct kmodern_ops {
     } formats[KMODERN_RECORDS];
     // The types differ in the values of CURRENT, METADATA and EPOCH. apply() converts them to the
     // structs kmodern_current, kmodern_metadata and kmodern_epoch for kmodern_apply(), and put()
-    // converts those back for kmodern_put().
+    // converts those back for kmodern_put(). For a streams group both also convert TARGET, and
+    // put() takes METADATA as it is stored.
     void (*apply)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
     void (*put)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
     const struct kgroup_members_config *(*config)(const struct kgroup_config *all);
@@ -159,7 +175,14 @@ struct kmodern_ops {
     int32_t (*assignable)(const struct kgroup *g, const struct kcatalog_topic *t); // the first ones
     int32_t (*former_epoch)(const struct kgroup *g); // a new group continues behind it
     bool (*downgrade)(struct kgroup *g);             // members have left; true: it is classic now
-    void (*drop)(struct kgroup *g);                  // frees the type's own state
+    bool (*is_off)(const struct kgroup *g);          // its protocol; this needs downgrade()
+    void (*make)(struct kgroup *g);                  // makes the type's own state
+    void (*drop)(struct kgroup *g);                  // frees it
+    void (*next_epoch)(struct kgroup *g); // in place of kmodern_refresh() after members have left
+    bool (*is_shared)(const struct kmodern_partition *p); // an exception to is_exclusive
+    // For kmodern_check_commit(): finds what a member must own to read a partition. False: nothing.
+    bool (*key_of)(const struct kgroup *g, struct slice topic, int32_t index,
+                   struct kmodern_partition *key);
 };
 
 static inline const struct kmodern_ops *kmodern_ops(const struct kgroup *g)
@@ -170,6 +193,12 @@ static inline const struct kmodern_ops *kmodern_ops(const struct kgroup *g)
 static inline int32_t kgroup_members(const struct kgroup *g)
 {
     return g->modern ? g->modern->members_n : g->members_n;
+}
+
+static inline bool kmodern_is_exclusive(const struct kgroup *g, const struct kmodern_partition *p)
+{
+    const struct kmodern_ops *ops = kmodern_ops(g);
+    return ops->is_exclusive && !(ops->is_shared && ops->is_shared(p));
 }
 
 static inline bool kmodern_is_classic(const struct kmodern_member *m)
@@ -224,7 +253,7 @@ void kmodern_put_assignment_epoch(struct kgroup *g, int32_t epoch, int64_t assig
 void kmodern_put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v);
 void kmodern_put_current(struct kgroup *g, struct slice id, const struct kmodern_current *v);
 void kmodern_put_tombstones(struct kgroup *g); // of all records; g->modern is NULL afterwards
-void kmodern_retire(struct kgroup *g); // drops g->modern, and keeps its keys as g->leftovers
+void kmodern_retire(struct kgroup *g);         // drops g->modern, and adds its keys to g->leftovers
 // Puts the record of a classic group, or its tombstone, among the replayed records. The tombstones
 // of its leftovers follow its own.
 void kclassic_put_record(struct kgroup *g, const struct group_metadata_value *v);
@@ -265,12 +294,31 @@ bool kmodern_update(struct kgroup *g, enum kgroup_type type, struct slice id,
 // Removes a member. kmodern_on_members_left() follows after the last one.
 void kmodern_remove(struct kmodern_member *m);
 void kmodern_on_members_left(struct kgroup *g);
-// Gives a static member's record, target and partitions to a new member, in epoch 0.
-struct kmodern_member *kmodern_replace(struct kmodern_member *m, struct slice id);
+// Finds the member that a heartbeat names, or that it replaces. *m is NULL for a new one, and the
+// group may be classic. Returns an error with its message, or 0.
+int16_t kmodern_identify(const struct kgroup *g, struct slice id, struct slice instance,
+                         int32_t epoch, struct kmodern_member **m, struct slice *message);
+// Returns the error for a heartbeat's epoch with its message, or 0. `owned` may be NULL.
+int16_t kmodern_check_epoch(const struct kmodern_member *m, int32_t epoch,
+                            const struct kmodern_partitions *owned, struct slice *message);
+// Returns the error for a heartbeat that cannot be served because no records may be put, or 0. The
+// member, which may be NULL, keeps its session meanwhile.
+int16_t kmodern_check_log(const struct kgroup *g, struct kmodern_member *m,
+                          const struct kgroup_config *config);
+// Returns the member that a join continues, or NULL. It replaces another one of that instance id,
+// and gets its target and partitions in epoch 0. `record` is the new member's METADATA for the
+// type's put(). If it is NULL, the old member's record is copied.
+struct kmodern_member *kmodern_take_over(struct kgroup *g, struct slice id, struct slice instance,
+                                         const void *record);
+void kmodern_leave(struct kmodern_member *m, int32_t epoch); // one of the two epochs for leaving
 bool kmodern_is_free(const struct kmodern_member *m, const struct kmodern_partition *p); // for m
 // `owned` is what the member says that it owns, or NULL. Returns whether its assignment changed.
 bool kmodern_reconcile(struct kmodern_member *m, const struct kmodern_partitions *owned,
                        bool subscription_changed);
+// Whether a member that reports `owned`, or NULL if it reports nothing, may own any of `s`.
+bool kmodern_owns_any(const struct kmodern_partitions *owned, struct kmodern_partitions s);
+// Puts the record if it differs, and watches a revocation. Returns whether `assigned` has changed.
+bool kmodern_advance(struct kmodern_member *m, const struct kmodern_current *next);
 void kmodern_renew_session(struct kmodern_member *m, const struct kgroup_config *config);
 // Removes the member. The step ends with kmodern_on_members_left().
 void kmodern_on_timeout(struct kmodern_member *m, struct ktimer *t);
@@ -289,6 +337,27 @@ bool kmodern_subscribes(const struct kmodern_subscription *s, const struct kcata
 bool kmodern_refresh(struct kgroup *g, bool changed);
 // Computes the targets if the group epoch is ahead of them and the assignment interval has passed.
 void kmodern_assign(struct kgroup *g);
+// The parts of those two, for a type that has its own topics and assignor.
+int32_t kmodern_next_epoch(const struct kgroup *g);
+bool kmodern_assignment_is_due(const struct kgroup *g);
+bool kmodern_update_target(struct kmodern_member *m, struct kmodern_partitions target); // changed?
+void kmodern_end_assignment(struct kgroup *g, int32_t members_changed);
+void kmodern_refuse_assignment(struct kgroup *g, const char *limit);
+
+// ---- type.c
+
+// Operations that types share.
+int16_t kmodern_check_commit(const struct kgroup *g, const struct kwaiter *t);
+int16_t kmodern_check_fetch(const struct kgroup *g, const struct offset_fetch_request_group *q);
+bool kmodern_refuse_classic(struct kgroup *g, const struct kcoord_request *r);
+// Finds a group of this type for a description. Otherwise *g is NULL, and it returns the error.
+int16_t kmodern_find_shown(struct kgroup_coord *c, struct slice id, enum kgroup_type type,
+                           struct kgroup **g, struct slice *message);
+// Serves a JoinGroup for a group without members. Returns false if it has become classic instead.
+bool kmodern_serve_first_join(struct kgroup *g, const struct kcoord_request *r);
+// Replaces the group's records with that of its classic fields.
+void kmodern_become_classic(struct kgroup *g);
+void kmodern_downgrade_if_off(struct kgroup_coord *c, int32_t partition); // all its groups
 
 // ---- pattern.c
 

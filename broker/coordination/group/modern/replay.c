@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The records of consumer groups and share groups in __consumer_offsets, which are Kafka's. A
+// The records of all groups but the classic ones in __consumer_offsets, which are Kafka's. A
 // record that is put is encoded, and then takes the same way as one that is loaded. Kafka:
 // GroupCoordinatorRecordHelpers, GroupMetadataManager.replay.
 #include "broker/base/text.h"
@@ -19,6 +19,19 @@ static bool has_name(enum kmodern_record record)
 {
     return record == KMODERN_CURRENT || record == KMODERN_TARGET || record == KMODERN_METADATA ||
            record == KMODERN_PATTERN;
+}
+
+static struct slice encode_key(struct kgroup *g, enum kgroup_type type, enum kmodern_record record,
+                               struct slice name)
+{
+    int16_t number = ops_of(g->coord, type)->formats[record].number;
+    must(number);
+    struct consumer_group_member_metadata_key key = {g->id.name, name};
+    kframe_encode(&g->coord->key,
+                  has_name(record) ? &kmsg_consumer_group_member_metadata_key
+                                   : &kmsg_consumer_group_metadata_key,
+                  number, &key);
+    return buf_slice(&g->coord->key);
 }
 
 // ---- replaying
@@ -79,6 +92,17 @@ void kmodern_apply(struct kgroup *g, enum kmodern_record record, struct slice na
     }
 }
 
+// The tombstones of leftovers end with that of an epoch.
+static void forget_leftovers_after(struct kgroup *g, struct slice key)
+{
+    struct slice all = buf_slice(&g->leftovers);
+    if (kframe_state(&g->coord->frame, g->part->index) == KFRAME_LOADING && all.n >= key.n &&
+        slice_eq(slice_skip(all, all.n - key.n), key)) {
+        buf_fini(&g->leftovers);
+        kmemory_count_group(g, true);
+    }
+}
+
 static bool replay(struct kgroup_coord *c, int32_t partition, enum kgroup_type type,
                    enum kmodern_record record, struct kin *key, struct slice value)
 {
@@ -94,7 +118,9 @@ static bool replay(struct kgroup_coord *c, int32_t partition, enum kgroup_type t
     }
     struct kgroup *g = kgroup_of_record(c, partition, id);
     if (g && v) {
-        if (g->modern && g->modern->is_replaced) {
+        if (g->modern && g->type != type) {
+            kmodern_retire(g);
+        } else if (g->modern && g->modern->is_replaced) {
             kmodern_drop(g);
         }
         // The group has this type, even if compaction has taken the tombstones of a former one.
@@ -104,6 +130,8 @@ static bool replay(struct kgroup_coord *c, int32_t partition, enum kgroup_type t
     if (g && g->type == type) {
         kmodern_ops(g)->apply(g, record, name, v);
         kmodern_drop_if_unrecorded(g);
+    } else if (g && record == KMODERN_EPOCH && g->leftovers.n) {
+        forget_leftovers_after(g, encode_key(g, type, record, name));
     }
     return true;
 }
@@ -118,23 +146,10 @@ bool kmodern_replay(struct kgroup_coord *c, int32_t partition, int16_t number, s
             }
         }
     }
-    return true; // of a streams group, or of a later release
+    return true; // of a later release
 }
 
 // ---- putting
-
-static struct slice encode_key(struct kgroup *g, enum kgroup_type type, enum kmodern_record record,
-                               struct slice name)
-{
-    int16_t number = ops_of(g->coord, type)->formats[record].number;
-    must(number);
-    struct consumer_group_member_metadata_key key = {g->id.name, name};
-    kframe_encode(&g->coord->key,
-                  has_name(record) ? &kmsg_consumer_group_member_metadata_key
-                                   : &kmsg_consumer_group_metadata_key,
-                  number, &key);
-    return buf_slice(&g->coord->key);
-}
 
 static void put_encoded(struct kgroup *g, struct slice key, struct slice value)
 {
@@ -182,6 +197,10 @@ void kmodern_put_assignment_epoch(struct kgroup *g, int32_t epoch, int64_t assig
 
 void kmodern_put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v)
 {
+    if (g->type == KGROUP_STREAMS) {
+        kmodern_ops(g)->put(g, KMODERN_TARGET, id, &v);
+        return;
+    }
     struct consumer_group_target_assignment_member_value to;
     to.topic_partitions =
         kmodern_partitions_encode(g->coord, v, target_topics, &to.topic_partitions_n);
@@ -241,14 +260,16 @@ void kmodern_put_tombstones(struct kgroup *g)
     struct buf keys = list_keys(g);
     put_tombstones_of(g, &keys);
     must(!g->modern);
-    put_tombstones_of(g, &g->leftovers); // of a streams group that came before this group
+    put_tombstones_of(g, &g->leftovers); // of a group that came before this one
 }
 
-// Only the classic record hides these records from a load. But Kafka's loader refuses their
-// tombstones while that record exists, so they wait for its tombstone.
+// Only the next group's records hide these from a load. But Kafka's loader refuses their
+// tombstones while that group exists, so they wait for its end.
 void kmodern_retire(struct kgroup *g)
 {
-    g->leftovers = list_keys(g);
+    struct buf keys = list_keys(g);
+    buf_put_slice(&g->leftovers, buf_slice(&keys));
+    buf_fini(&keys);
     kmodern_drop(g);
 }
 

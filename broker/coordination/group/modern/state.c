@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state of a consumer group or share group, as its records set it. Compaction leaves the last
+// The state of a group, as its records set it. Compaction leaves the last
 // record of each key in any order, so no function here expects another record to have come first.
 #include "base/mem.h"
 #include "broker/base/text.h"
@@ -169,7 +169,10 @@ int32_t kmodern_owners(const struct kgroup *g, const struct kmodern_partition *p
 
 static void count_owners(struct kgroup *g, struct kmodern_partitions s, int32_t by)
 {
-    for (int32_t i = 0; kmodern_ops(g)->is_exclusive && i < s.n; i++) {
+    for (int32_t i = 0; i < s.n; i++) {
+        if (!kmodern_is_exclusive(g, &s.of[i])) {
+            continue;
+        }
         struct owned *o = kgroup_table_get(&g->modern->owned, slice_of(&s.of[i], OWNED_KEY_BYTES));
         if (!o) {
             o = mem_zalloc(sizeof(*o));
@@ -333,6 +336,9 @@ void kmodern_make(struct kgroup *g, enum kgroup_type type)
     TAILQ_INIT(&s->members);
     TAILQ_INIT(&s->subscriptions);
     TAILQ_INIT(&s->patterns);
+    if (kmodern_ops(g)->make) {
+        kmodern_ops(g)->make(g);
+    }
     kmemory_count_group(g, true);
 }
 
@@ -355,7 +361,7 @@ void kmodern_drop(struct kgroup *g)
         m->has_metadata = true; // so that only the last call frees it
         kmodern_set_current(g, m->id.name, NULL);
         kmodern_set_target(g, m->id.name, NULL);
-        kmodern_set_metadata(g, m->id.name, NULL);
+        kmodern_ops(g)->apply(g, KMODERN_METADATA, m->id.name, NULL);
     }
     for (struct kpattern *p; (p = TAILQ_FIRST(&s->patterns));) {
         kmodern_set_pattern(g, p->text.name, NULL);

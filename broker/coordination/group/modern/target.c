@@ -156,6 +156,16 @@ int64_t kmodern_topics_hash(const struct kgroup *g)
     return (int64_t)hash;
 }
 
+int32_t kmodern_next_epoch(const struct kgroup *g)
+{
+    const struct kmodern *s = g->modern;
+    int32_t last = s->epoch > s->assignment_epoch ? s->epoch : s->assignment_epoch;
+    if (kmodern_ops(g)->former_epoch && last <= 1) {
+        last = kmodern_ops(g)->former_epoch(g);
+    }
+    return last > 0 && last < INT32_MAX ? last + 1 : 2;
+}
+
 bool kmodern_refresh(struct kgroup *g, bool changed)
 {
     struct kmodern *s = g->modern;
@@ -166,11 +176,7 @@ bool kmodern_refresh(struct kgroup *g, bool changed)
     if (!changed && hash == s->topics_hash) {
         return false;
     }
-    int32_t last = s->epoch > s->assignment_epoch ? s->epoch : s->assignment_epoch;
-    if (kmodern_ops(g)->former_epoch && last <= 1) {
-        last = kmodern_ops(g)->former_epoch(g);
-    }
-    kmodern_put_epoch(g, last > 0 && last < INT32_MAX ? last + 1 : 2, hash);
+    kmodern_put_epoch(g, kmodern_next_epoch(g), hash);
     if (kmodern_ops(g)->drops_topics && s->has_old_record) {
         kmodern_put(g, g->type, KMODERN_TOPICS, SLICE_NULL, NULL);
     }
@@ -319,6 +325,33 @@ static const char *check_result(const struct problem *p)
     return limit || fits_records(p) ? limit : "max.message.bytes of __consumer_offsets";
 }
 
+bool kmodern_update_target(struct kmodern_member *m, struct kmodern_partitions target)
+{
+    bool differs = !m->has_target || !kmodern_partitions_equal(m->target, target);
+    if (differs) {
+        kmodern_put_target(m->group, m->id.name, target);
+    }
+    return differs;
+}
+
+void kmodern_end_assignment(struct kgroup *g, int32_t members_changed)
+{
+    kmodern_put_assignment_epoch(g, g->modern->epoch, g->coord->frame.wall.ms);
+    g->coord->assignments++;
+    kgroup_log(g->coord, g, LOG_INFO, "epoch %d has %d members, of which %d get a new assignment",
+               g->modern->epoch, g->modern->members_n, members_changed);
+}
+
+void kmodern_refuse_assignment(struct kgroup *g, const char *limit)
+{
+    g->modern->refused_epoch = g->modern->epoch;
+    g->modern->refused_at = g->coord->frame.now;
+    g->modern->refused_by = limit;
+    kgroup_log(g->coord, g, LOG_WARN,
+               "its members keep their partitions, because a new assignment is too large (%s)",
+               limit);
+}
+
 static void put_targets(const struct problem *p)
 {
     struct kgroup *g = p->g;
@@ -332,20 +365,14 @@ static void put_targets(const struct problem *p)
             target.of[target.n] =
                 (struct kmodern_partition){p->topics.of[x.topic].id, x.partition, 0};
         }
-        if (!m->has_target || !kmodern_partitions_equal(m->target, target)) {
-            kmodern_put_target(g, m->id.name, target);
-            changed++;
-        }
+        changed += kmodern_update_target(m, target);
         from++;
     }
-    kmodern_put_assignment_epoch(g, g->modern->epoch, g->coord->frame.wall.ms);
-    g->coord->assignments++;
-    kgroup_log(g->coord, g, LOG_INFO, "epoch %d has %d members, of which %d get a new assignment",
-               g->modern->epoch, g->modern->members_n, changed);
+    kmodern_end_assignment(g, changed);
 }
 
 // A refused assignment has cost its time, too. So the next epoch waits for the usual interval.
-static bool is_due(const struct kgroup *g)
+bool kmodern_assignment_is_due(const struct kgroup *g)
 {
     enum { RETRY_MS = 60 * 1000 }; // a limit may have been raised, or memory been freed
     const struct kmodern *s = g->modern;
@@ -367,7 +394,7 @@ static bool is_due(const struct kgroup *g)
 void kmodern_assign(struct kgroup *g)
 {
     const struct kmodern_ops *ops = kmodern_ops(g);
-    if (!is_due(g)) {
+    if (!kmodern_assignment_is_due(g)) {
         return;
     }
     struct problem p = {.g = g, .topics = make_directory(g)};
@@ -381,13 +408,9 @@ void kmodern_assign(struct kgroup *g)
     if (!limit) {
         limit = solve(&p) ? check_result(&p) : KLIMIT_NAME(ASSIGNOR_TOPICS);
     }
-    if (!limit) {
+    if (limit) {
+        kmodern_refuse_assignment(g, limit);
+    } else {
         put_targets(&p);
-        return;
     }
-    g->modern->refused_epoch = g->modern->epoch;
-    g->modern->refused_at = g->coord->frame.now;
-    kgroup_log(g->coord, g, LOG_WARN,
-               "its members keep their partitions, because a new assignment is too large (%s)",
-               limit);
 }

@@ -6,14 +6,7 @@
 #include "broker/base/text.h"
 #include "broker/coordination/group/share/share.h"
 
-enum {
-    EPOCH_JOIN = 0,
-    EPOCH_LEAVE = -1,
-    MEMBER_ID_CHARS = 36,
-    // A member without partitions is told to ask again this soon if it is about to get some. Kafka
-    // lets it wait for its next regular heartbeat.
-    WAITING_INTERVAL_MS = 500
-};
+enum { MEMBER_ID_CHARS = 36 };
 
 struct heartbeat {
     struct kgroup_coord *c;
@@ -48,10 +41,10 @@ static const char *fault_of(const struct share_group_heartbeat_request *q)
     if (ktext_is_blank(q->group_id) || ktext_is_blank(q->rack_id)) {
         return "The group id and the rack must not be empty.";
     }
-    if (q->member_epoch == EPOCH_JOIN && !q->subscribed_topic_names_n) {
+    if (q->member_epoch == KMODERN_JOIN && !q->subscribed_topic_names_n) {
         return "A member must subscribe to topics when it joins.";
     }
-    return q->member_epoch < EPOCH_LEAVE ? "The member epoch is invalid." : NULL;
+    return q->member_epoch < KMODERN_LEAVE ? "The member epoch is invalid." : NULL;
 }
 
 static bool check_request(struct heartbeat *h)
@@ -73,7 +66,7 @@ static bool check_request(struct heartbeat *h)
 static bool find_member(struct heartbeat *h)
 {
     const struct share_group_heartbeat_request *q = h->q;
-    bool joins = q->member_epoch == EPOCH_JOIN;
+    bool joins = q->member_epoch == KMODERN_JOIN;
     h->g = kgroup_find(h->c, q->group_id);
     if (h->g ? h->g->type != KGROUP_SHARE : !joins) {
         h->a->error_code = KERR_GROUP_ID_NOT_FOUND;
@@ -87,7 +80,7 @@ static bool find_member(struct heartbeat *h)
                       SLICE_ARG(q->member_id), SLICE_ARG(q->group_id));
     }
     // A member that has missed a response still has its previous epoch.
-    return q->member_epoch <= EPOCH_JOIN || q->member_epoch == h->m->current.epoch ||
+    return q->member_epoch <= KMODERN_JOIN || q->member_epoch == h->m->current.epoch ||
            q->member_epoch == h->m->current.previous_epoch ||
            refuse(h, KERR_FENCED_MEMBER_EPOCH,
                   "The member has epoch %d, and not %d. It must join again.", h->m->current.epoch,
@@ -131,7 +124,7 @@ static struct kmodern_metadata metadata_of(const struct heartbeat *h)
 static void leave(struct heartbeat *h)
 {
     h->a->member_id = h->q->member_id;
-    h->a->member_epoch = EPOCH_LEAVE;
+    h->a->member_epoch = KMODERN_LEAVE;
     kgroup_log(h->c, h->g, LOG_INFO, "%.*s leaves", SLICE_ARG(h->q->member_id));
     kmodern_remove(h->m);
     kmodern_on_members_left(h->g);
@@ -174,7 +167,7 @@ static void stay(struct heartbeat *h)
     h->a->member_id = q->member_id;
     h->a->member_epoch = m->current.epoch;
     h->a->heartbeat_interval_ms =
-        is_waiting(m) && interval_ms > WAITING_INTERVAL_MS ? WAITING_INTERVAL_MS : interval_ms;
+        is_waiting(m) && interval_ms > KMODERN_WAITING_MS ? KMODERN_WAITING_MS : interval_ms;
     // A client names its topics again after an error, when it may have missed a response.
     if (changed || q->subscribed_topic_names || has_missed) {
         struct share_group_heartbeat_response_assignment *to = h->a->assignment =
@@ -192,7 +185,7 @@ void kgroup_on_share_heartbeat(struct kgroup_coord *c, const struct kcoord_reque
     h.a = kframe_make(&c->frame, &kmsg_share_group_heartbeat_response, 1);
     h.a->error_message = h.a->member_id = SLICE_NULL;
     if (check_request(&h) && find_member(&h) && check_moment(&h)) {
-        (q->member_epoch == EPOCH_LEAVE ? leave : stay)(&h);
+        (q->member_epoch == KMODERN_LEAVE ? leave : stay)(&h);
     }
     if (h.g && (!h.a->error_code || kwrites_may_begin(c, h.g->part))) {
         kwrites_respond(h.g, r, h.a, NULL);

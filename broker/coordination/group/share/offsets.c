@@ -52,7 +52,7 @@ static struct kgroup *find_idle(struct kgroup_coord *c, struct slice id, bool cr
     g = g || error ? g : kgroup_make(c, id);
     error = error ? error : check_idle(g, t);
     if (!error && !g->modern) {
-        error = kmemory_admit_share_topics(g, sizeof(struct kmodern));
+        error = kmemory_admit_lasting(g, "a topic", sizeof(struct kmodern), KERR_POLICY_VIOLATION);
     }
     kwaiter_fail(t, 0, 1, error);
     return error ? NULL : g;

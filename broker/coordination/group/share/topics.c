@@ -140,7 +140,7 @@ struct kshare_topic *kshare_topics_add(struct kgroup *g, const struct kcatalog_t
                    SLICE_ARG(of->name.name));
         return NULL;
     }
-    if (more && kmemory_admit_share_topics(g, more)) {
+    if (more && kmemory_admit_lasting(g, "a topic", more, KERR_POLICY_VIOLATION)) {
         return NULL;
     }
     struct kshare_topic *t = make(g, of->id, of->name.name, of->partitions);

@@ -84,18 +84,6 @@ static size_t bytes_of(const struct kgroup *g)
            (s ? sizeof(*s) + s->record_bytes + s->ids.n * 2 * sizeof(struct kshare_topic) : 0);
 }
 
-static bool refuse_classic(struct kgroup *g, const struct kcoord_request *r)
-{
-    if (r->key == KAPI_join_group) {
-        kjoin_respond_error(g->coord, r, SLICE_LIT(""), KERR_INCONSISTENT_GROUP_PROTOCOL);
-    } else if (r->key == KAPI_leave_group) {
-        kgroup_refuse(g->coord, r, KERR_UNKNOWN_MEMBER_ID);
-    } else {
-        kwrites_respond(g, r, kgroup_refusal(g->coord, r, KERR_UNKNOWN_MEMBER_ID), NULL);
-    }
-    return true;
-}
-
 static const struct kgroup_members_config *config_of(const struct kgroup_config *all)
 {
     return &all->share;
@@ -108,7 +96,7 @@ const struct kmodern_ops kshare_group_ops = {
               .delete_empty = kshare_group_delete,
               .bytes = bytes_of,
               .confirm = kmodern_repeat_epoch,
-              .serve_classic = refuse_classic},
+              .serve_classic = kmodern_refuse_classic},
     .formats =
         {[KMODERN_CURRENT] = {14, &kmsg_share_group_current_member_assignment_value},
          [KMODERN_TARGET] = {13, &kmsg_consumer_group_target_assignment_member_value},

@@ -155,7 +155,7 @@ static void test_what_is_not_ours_is_left_alone(void **state)
     (void)state;
     struct kgroup_rig r;
     open_empty(&r, NULL);
-    put(&r, 0, SLICE_LIT("\0\21\0\1g"), SLICE_LIT("\0\0")); // of a streams group
+    put(&r, 0, SLICE_LIT("\0\77\0\1g"), SLICE_LIT("\0\0")); // of a later release
     put_offset(&r, 0, "g1", 5, 3);
     kgroup_rig_load(&r, 0);
     assert_int_equal(r.says, 0);

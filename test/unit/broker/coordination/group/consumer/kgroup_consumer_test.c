@@ -337,9 +337,9 @@ static void test_members_that_expire_together_cost_one_epoch(void **state)
     beat(r, "a", 0);
     beat(r, "b", 0);
     beat(r, "c", 0);
-    assert_int_equal(kgroup_stats(r->c).reconciling, 1);
+    assert_int_equal(kgroup_stats(r->c).consumer.reconciling, 1);
     kgroup_rig_pass(r, 45000);
-    assert_int_equal(kgroup_stats(r->c).empty, 1);
+    assert_int_equal(kgroup_stats(r->c).consumer.empty, 1);
     assert_int_equal(describe(r)->group_epoch, 5);
 }
 
