@@ -168,6 +168,12 @@ enum {
     KLIMIT_CONFIGURED_GROUPS = 20000,
     // Of the keys and values of one of them. All keys with their longest values need half of it.
     KLIMIT_GROUP_SETTINGS_BYTES = 2 << 10,
+    // Delegation tokens that have not expired. The list of their znodes fits into one response.
+    KLIMIT_DELEGATION_TOKENS = 20000,
+    // Of them, those that one user has requested, so that one application cannot take all.
+    KLIMIT_USER_TOKENS = 10000,
+    // Of the owner, the requester and the renewers of a delegation token together.
+    KLIMIT_TOKEN_NAMES_BYTES = 2 << 10,
     // Directories that clients have named for replicas which are not here. The oldest is forgotten.
     KLIMIT_WANTED_DIRS = 20000,
     // Topics that are being created automatically at one time.

@@ -26,6 +26,7 @@ static void free_issuers(struct kauth *auth)
 enum err kauth_init(struct kauth *auth, struct kloop *loop, const struct kmetadata *meta)
 {
     *auth = (struct kauth){.env = meta->env, .set = meta->set, .meta = meta};
+    kdelegation_init(&auth->delegation, auth->env->seed);
     enum err e = kgssapi_open(auth);
     e = e ? e : open_issuers(auth, loop);
     size_t inter = auth->set->inter;
@@ -47,6 +48,7 @@ void kauth_fini(struct kauth *auth)
 {
     free_issuers(auth);
     kgssapi_fini(auth);
+    kdelegation_fini(&auth->delegation);
     kauthorizer_fini(&auth->authorizer);
 }
 

@@ -5,6 +5,7 @@
 
 #include "broker/auth/authorizer.h"
 #include "broker/auth/certificates.h"
+#include "broker/auth/delegation.h"
 #include "broker/auth/issuer.h"
 #include "broker/auth/kerberos.h"
 #include "sasl/digest_md5.h"
@@ -28,6 +29,7 @@ struct kauth {
     struct kauth_source source;
     struct kauthorizer authorizer;
     struct kgssapi gssapi;
+    struct kdelegation delegation;
     // For OAUTHBEARER: the keys of each listener, and then this node's own token. NULL: not needed.
     struct kissuer *issuers[KAUTH_ISSUERS];
     struct kdial_profile own; // for the connections that the settings describe

@@ -40,7 +40,7 @@ void ksasl_client_begin(struct ksasl_client *l, const struct ksasl *as, struct s
     } else if (as->own_mechanism != KSASL_GSSAPI) {
         scram_client_begin(&l->scram,
                            as->own_mechanism == KSASL_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512,
-                           as->own.name, fresh, &l->token);
+                           as->own.name, as->own_is_token, fresh, &l->token);
     }
     struct sasl_handshake_request q = {.mechanism = slice_str(ksasl_name(as->own_mechanism))};
     put_request(l, KAPI_sasl_handshake, &q, out);

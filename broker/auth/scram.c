@@ -90,59 +90,68 @@ bool scram_keys_read(struct scram_keys *k, enum scram_digest digest, struct slic
            read_key(digest, server, k->server);
 }
 
-// PBKDF2 with one block.
 struct slice scram_salt_password(enum scram_digest d, struct slice password, struct slice salt,
                                  int32_t times, uint8_t to[SCRAM_KEY_MAX])
 {
-    uint8_t u[SCRAM_KEY_MAX];
-    struct buf first = {0};
-    size_t n = key_len(d);
-    buf_put_slice(&first, salt);
-    buf_put_i32(&first, 1);
-    sign(d, password.p, password.n, buf_slice(&first), u);
-    buf_fini(&first);
-    memcpy(to, u, n);
-    for (int32_t i = 1; i < times; i++) {
-        sign(d, password.p, password.n, slice_of(u, n), u);
-        for (size_t k = 0; k < n; k++) {
-            to[k] ^= u[k];
-        }
-    }
-    return slice_of(to, n);
+    bool ok =
+        PKCS5_PBKDF2_HMAC((const char *)password.p, (int)password.n, salt.p, (int)salt.n, times,
+                          d == SCRAM_SHA_256 ? EVP_sha256() : EVP_sha512(), (int)key_len(d), to);
+    must(ok);
+    return slice_of(to, key_len(d));
+}
+
+static void make_keys(struct scram_keys *k, enum scram_digest d, struct slice salted_password)
+{
+    uint8_t client[SCRAM_KEY_MAX];
+    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Client Key"), client);
+    hash(d, client, k->stored);
+    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Server Key"), k->server);
 }
 
 const char *scram_keys_make(enum scram_digest d, struct slice salted_password, struct slice salt,
                             int32_t iterations, struct arena *a)
 {
-    uint8_t client[SCRAM_KEY_MAX], stored[SCRAM_KEY_MAX], server[SCRAM_KEY_MAX];
-    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Client Key"), client);
-    hash(d, client, stored);
-    sign(d, salted_password.p, salted_password.n, SLICE_LIT("Server Key"), server);
+    struct scram_keys k;
+    make_keys(&k, d, salted_password);
     struct buf b = {0};
     buf_fmt(&b, "salt=");
     put_base64(&b, salt.p, salt.n);
     buf_fmt(&b, ",stored_key=");
-    put_base64(&b, stored, key_len(d));
+    put_base64(&b, k.stored, key_len(d));
     buf_fmt(&b, ",server_key=");
-    put_base64(&b, server, key_len(d));
+    put_base64(&b, k.server, key_len(d));
     const char *text = arena_fmt(a, "%.*s,iterations=%d", SLICE_ARG(buf_slice(&b)), iterations);
     buf_fini(&b);
     return text;
 }
 
-bool scram_keys_match(const struct scram_keys *k, enum scram_digest d, struct slice password)
+// False: the salt is not base64.
+static bool derive(struct scram_keys *k, enum scram_digest d, struct slice password)
 {
-    uint8_t salted[SCRAM_KEY_MAX], client[SCRAM_KEY_MAX], stored[SCRAM_KEY_MAX];
+    uint8_t salted[SCRAM_KEY_MAX];
     uint8_t *salt = mem_alloc(k->salt.n + 2);
     size_t salt_n;
     bool is_read = base64_decode(salt, &salt_n, k->salt);
     if (is_read) {
-        scram_salt_password(d, password, slice_of(salt, salt_n), k->iterations, salted);
-        sign(d, salted, key_len(d), SLICE_LIT("Client Key"), client);
-        hash(d, client, stored);
+        make_keys(k, d,
+                  scram_salt_password(d, password, slice_of(salt, salt_n), k->iterations, salted));
     }
     mem_free(salt);
-    return is_read && CRYPTO_memcmp(stored, k->stored, key_len(d)) == 0;
+    return is_read;
+}
+
+void scram_keys_derive(struct scram_keys *k, enum scram_digest d, struct slice password,
+                       struct slice salt, int32_t iterations)
+{
+    *k = (struct scram_keys){.salt = salt, .iterations = iterations};
+    bool ok = derive(k, d, password);
+    must(ok);
+}
+
+bool scram_keys_match(const struct scram_keys *k, enum scram_digest d, struct slice password)
+{
+    struct scram_keys made = {.salt = k->salt, .iterations = k->iterations};
+    return derive(&made, d, password) && CRYPTO_memcmp(made.stored, k->stored, key_len(d)) == 0;
 }
 
 // ---- the server
@@ -158,6 +167,13 @@ bool scram_read_first(struct slice token, struct scram_first *f)
     struct slice rest = f->bare;
     f->user = take_attribute(&rest, 'n');
     f->nonce = take_attribute(&rest, 'r');
+    f->is_token = false;
+    while (rest.n) {
+        struct slice value = slice_cut(&rest, ',');
+        if (slice_eq_str(slice_cut(&value, '='), "tokenauth")) {
+            f->is_token = ksetting_same_word(value, SLICE_LIT("true"));
+        }
+    }
     struct slice other = slice_skip(f->binding, 2); // the user to act as: "a=name,"
     bool same = other.n == 1 || slice_eq(take_attribute(&other, 'a'), f->user);
     return f->user.n && f->nonce.n && same;
@@ -239,7 +255,7 @@ void scram_server_fini(struct scram_server *s)
 // ---- the client
 
 void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct slice user,
-                        struct slice nonce, struct buf *out)
+                        bool is_token, struct slice nonce, struct buf *out)
 {
     *c = (struct scram_client){
         .digest = digest, .iterations_max = ITERATIONS_MAX, .nonce_n = nonce.n};
@@ -248,7 +264,9 @@ void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct
         uint8_t u = user.p[i];
         buf_fmt(&c->auth_message, u == ',' ? "=2C" : u == '=' ? "=3D" : "%c", u);
     }
-    buf_fmt(&c->auth_message, ",r=%.*s", SLICE_ARG(nonce));
+    buf_fmt(&c->auth_message, ",r=");
+    c->nonce_at = c->auth_message.n;
+    buf_fmt(&c->auth_message, "%.*s%s", SLICE_ARG(nonce), is_token ? ",tokenauth=true" : "");
     buf_fmt(out, "n,,");
     buf_put_slice(out, buf_slice(&c->auth_message));
 }
@@ -263,7 +281,7 @@ static bool read_challenge(struct scram_client *c, struct slice token, struct sl
     *iterations = read_number(take_attribute(&rest, 'i'));
     c->is_too_costly = *iterations > c->iterations_max;
     bool ok = nonce->n > c->nonce_n && text.n && *iterations > 0 && !c->is_too_costly &&
-              memcmp(nonce->p, c->auth_message.p + c->auth_message.n - c->nonce_n, c->nonce_n) == 0;
+              memcmp(nonce->p, c->auth_message.p + c->nonce_at, c->nonce_n) == 0;
     buf_grow(salt, text.n + 3);
     ok = ok && base64_decode(salt->p, &n, text);
     salt->n = ok ? n : 0;

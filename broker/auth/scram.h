@@ -33,6 +33,9 @@ const char *scram_keys_make(enum scram_digest digest, struct slice salted_passwo
 struct slice scram_salt_password(enum scram_digest digest, struct slice password, struct slice salt,
                                  int32_t times, uint8_t to[SCRAM_KEY_MAX]);
 
+// Makes the keys of a password. `salt` is base64, and must outlive them. It takes milliseconds.
+void scram_keys_derive(struct scram_keys *k, enum scram_digest digest, struct slice password,
+                       struct slice salt, int32_t iterations);
 // Whether the keys were made of this password. It takes milliseconds.
 bool scram_keys_match(const struct scram_keys *k, enum scram_digest digest, struct slice password);
 
@@ -46,6 +49,7 @@ struct scram_server {
 // The first message. The slices point into it.
 struct scram_first {
     struct slice binding, bare, user, nonce; // user: as it was sent
+    bool is_token; // it has the extension tokenauth=true, so `user` is a delegation token's id
 };
 
 bool scram_read_first(struct slice token, struct scram_first *f);
@@ -63,12 +67,12 @@ struct scram_client {
     struct buf auth_message;
     int32_t iterations_max;           // may be lowered after the beginning
     bool is_too_costly;               // the server demands more
-    size_t nonce_n;                   // the nonce ends `auth_message` until the server responds
+    size_t nonce_at, nonce_n;         // in `auth_message`
     uint8_t signature[SCRAM_KEY_MAX]; // the signature that the server must send
 };
 
 void scram_client_begin(struct scram_client *c, enum scram_digest digest, struct slice user,
-                        struct slice nonce, struct buf *out);
+                        bool is_token, struct slice nonce, struct buf *out);
 bool scram_client_prove(struct scram_client *c, struct slice password, struct slice token,
                         struct buf *out);
 bool scram_client_end(struct scram_client *c, struct slice token); // true: the server is proved

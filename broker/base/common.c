@@ -5,7 +5,19 @@
 
 #include "base/slice_text.h"
 
-enum kind { NUMBER, FLAG, OWN_NUMBER, OWN_FLAG, OWN_PRESENCE, OWN_DELAY, LIMIT, DELAY, POLICY };
+enum kind {
+    NUMBER,
+    FLAG,
+    LIFETIME,
+    OWN_NUMBER,
+    OWN_FLAG,
+    OWN_PRESENCE,
+    OWN_SECRET,
+    OWN_DELAY,
+    LIMIT,
+    DELAY,
+    POLICY
+};
 enum { ALL_ROLES = KCOMMON_BROKER | KCOMMON_CONTROLLER, VALUES_SHOWN = 5, NODES_SHOWN = 10 };
 
 static const struct {
@@ -79,7 +91,8 @@ struct kcommon_file kcommon_decode(struct slice *lines)
     struct kcommon_file f = {.id = (int32_t)id,
                              .roles = id < 0 || roles < 0 ? 0 : (int32_t)roles & ALL_ROLES};
     for (enum kcommon_key key = 0; key < KCOMMON_KEYS; key++) {
-        f.values[key] = find_number(line, rows[key].name, is_keep(key) ? INT64_MAX : INT32_MAX);
+        bool is_long = is_keep(key) || rows[key].kind == LIFETIME;
+        f.values[key] = find_number(line, rows[key].name, is_long ? INT64_MAX : INT32_MAX);
     }
     return f;
 }
@@ -103,6 +116,9 @@ static struct poll poll_of(const struct kcommon_file *all, size_t n, enum kcommo
         p.is_set[all[i].roles] |= all[i].values[key] != KCOMMON_UNSET && rows[key].kind < OWN_DELAY;
     }
     p.is_set[ALL_ROLES] |= p.is_set[KCOMMON_BROKER] && !p.is_set[KCOMMON_CONTROLLER];
+    if (rows[key].kind == OWN_SECRET) { // each broker needs it, whatever its roles are
+        p.is_set[KCOMMON_BROKER] = p.is_set[ALL_ROLES] = true;
+    }
     return p;
 }
 
@@ -112,13 +128,15 @@ static int64_t value_at(const struct poll *p, size_t i)
     return value == KCOMMON_UNSET && p->is_set[p->all[i].roles] ? rows[p->key].def : value;
 }
 
-// False, or the highest number, among the nodes that have one of the roles.
+// False, the shortest lifetime or the highest number, among the nodes that have one of the roles.
 static int64_t most_careful(const struct poll *p, int32_t roles)
 {
     int64_t best = KCOMMON_UNSET;
     for (size_t i = 0; i < p->n; i++) {
         int64_t value = p->all[i].roles & roles ? value_at(p, i) : KCOMMON_UNSET;
-        bool is_better = rows[p->key].kind == FLAG ? value == 0 : value > best;
+        bool is_better = rows[p->key].kind == FLAG       ? value == 0
+                         : rows[p->key].kind == LIFETIME ? value != KCOMMON_UNSET && value < best
+                                                         : value > best;
         best = best == KCOMMON_UNSET || is_better ? value : best;
     }
     return best;
@@ -164,6 +182,10 @@ void kcommon_fmt_value(struct buf *b, enum kcommon_key key, int64_t value)
         buf_fmt(b, "%s", value ? "true" : "false");
     } else if (kind == OWN_PRESENCE) {
         buf_fmt(b, "%s", value ? "set" : "not set");
+    } else if (kind == OWN_SECRET && value) {
+        buf_fmt(b, "one with the hash %04x", (unsigned)value);
+    } else if (kind == OWN_SECRET) {
+        buf_fmt(b, "none, or a release that ignores it");
     } else if (kind == POLICY) {
         buf_fmt(b, "%s", policies[value & 3]);
     } else {

@@ -274,6 +274,7 @@ enum kcluster_update_type {
     // topic: the name and all settings of an entity; a deleted entity has no settings. The name is
     // users/U, users/U/clients/C, clients/C, ips/A, brokers/N or groups/G. ACLs are the settings of
     // acls/literal/TYPE/NAME and acls/prefixed/TYPE/NAME, as in "User:ann" = "Allow Read *".
+    // token_entity.h describes delegation tokens.
     KCLUSTER_ENTITY,
     KCLUSTER_FEATURES, // features: the levels that are in force
     KCLUSTER_VERSIONS, // KRaft. party, apis: the leader; number: voters. First before LOADED

@@ -106,6 +106,8 @@ static bool read_section(struct ksettings *s, struct ksasl *to, enum ksasl_mecha
         if (m == to->own_mechanism) {
             to->own.name = arena_copy(&s->mem, jaas_option(module, "username"));
             to->own.password = arena_copy(&s->mem, jaas_option(module, "password"));
+            to->own_is_token =
+                ksetting_same_word(jaas_option(module, "tokenauth"), SLICE_LIT("true"));
         }
     }
     return any;

@@ -4,6 +4,7 @@
 #include "broker/config/roles.h"
 
 #include "base/crc32c.h"
+#include "base/hash.h"
 #include "broker/config/setting_rules.h"
 
 static const char voters_key[] = "controller.quorum.voters";
@@ -198,6 +199,10 @@ struct kcommon_file kroles_common(const struct ksettings *s)
     bool authorizes = *s->authorizer;
     f.values[KCOMMON_AUTHORIZER] = s->is_broker || authorizes ? authorizes : KCOMMON_UNSET;
     f.values[KCOMMON_EVERYONE] = authorizes ? s->everyone : KCOMMON_UNSET;
+    // Others may read the hash, so it is too short to identify the key.
+    struct slice key = slice_str(ksettings_token_key(s));
+    int64_t hash = key.n ? (int64_t)(hash_bytes(0, key) % UINT16_MAX) + 1 : 0;
+    f.values[KCOMMON_TOKEN_KEY] = s->is_broker || hash ? hash : KCOMMON_UNSET;
     return f;
 }
 

@@ -66,6 +66,7 @@ struct ksasl {
     // listeners have these.
     enum ksasl_mechanism own_mechanism;
     struct ksasl_user own;
+    bool own_is_token;         // `own` is the id and the secret of a delegation token
     struct kiam_settings *iam; // of a client that logs in at Amazon MSK; NULL: it does not
 };
 
@@ -200,3 +201,9 @@ enum err ksettings_refuse_value(const struct kgiven *g, const struct ksetting *k
 // Sets one value of a topic. False: `why` lists the allowed values, and nothing has changed.
 bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct slice value,
                      struct buf *why);
+
+// The key of delegation tokens. Empty: they are turned off.
+static inline const char *ksettings_token_key(const struct ksettings *s)
+{
+    return *s->token_key ? s->token_key : s->token_master_key;
+}

@@ -369,6 +369,7 @@ static void on_metadata(struct kbroker *b, struct kcluster_update *n)
     struct kmetadata_delta d = kmetadata_apply(&b->meta, n);
     b->loop.has_failed |= !kstoreless_accepts(&b->meta, &d);
     kauthorizer_on_metadata(&b->auth, &d);
+    kdelegation_on_metadata(&b->auth, &d);
     if (d.settings) {
         kstore_configure(&b->store);
         kcertificates_on_settings(&b->auth);

@@ -14,6 +14,7 @@
 #include "broker/metadata/entities.h"
 #include "broker/metadata/group_config.h"
 #include "broker/metadata/subscription.h"
+#include "broker/metadata/token.h"
 
 // ---- values as text
 
@@ -109,6 +110,8 @@ static struct slice path_of(const struct kraft_entry *e, struct arena *a)
         return path_of_acl(&((const struct kraft_acl *)e)->r, a);
     case KRAFT_SCRAMS:
         return kentity_path(&((const struct kraft_scram *)e)->r.name, NULL, a);
+    case KRAFT_TOKENS:
+        return ktoken_path(((const struct kraft_token *)e)->r.token_id, a);
     default:
         return SLICE_NULL;
     }
@@ -136,6 +139,15 @@ static void add_client(struct entities *es, struct entity *e, const struct quota
     }
 }
 
+static void add_token(struct entities *es, struct entity *e, const struct kraft_token *t)
+{
+    struct kcluster_setting all[KTOKEN_SETTINGS];
+    if (t) {
+        ktoken_write(&t->r, &es->mem, all);
+        buf_put(&e->settings, all, sizeof(all));
+    }
+}
+
 // The cause may be a removed entry that has a successor, so it only says what to look up.
 static void add_settings(struct entities *es, struct entity *e)
 {
@@ -151,6 +163,8 @@ static void add_settings(struct entities *es, struct entity *e)
     } else if (e->cause->kind == KRAFT_SCRAMS) {
         struct slice user = ((const struct kraft_scram *)e->cause)->r.name;
         add_client(es, e, &(struct quota_record_entity){SLICE_LIT("user"), user}, 1);
+    } else if (e->cause->kind == KRAFT_TOKENS) {
+        add_token(es, e, kraft_entry_get(es->m, KRAFT_TOKENS, e->cause->key.name));
     }
 }
 

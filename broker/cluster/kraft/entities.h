@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings, quotas, credentials and ACLs of an image as the entities of broker/base/update.h.
+// The settings, quotas, credentials, tokens and ACLs of an image as the entities of
+// broker/base/update.h.
 #pragma once
 
 #include "broker/cluster/kraft/publish.h"

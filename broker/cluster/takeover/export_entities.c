@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Settings, SCRAM credentials, quotas and ACLs. A setting that Kafka would refuse is left out with
-// a note. What cannot be read is a refusal, because without it records or access rules may be lost.
+// Settings, SCRAM credentials, quotas, delegation tokens and ACLs. A setting that Kafka would
+// refuse is left out with a note. What cannot be read is a refusal, because without it records or
+// access rules may be lost.
 #include <math.h>
 #include <stdlib.h>
 
@@ -14,6 +15,7 @@
 #include "broker/config/oauth.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/entities.h"
+#include "broker/metadata/token.h"
 #include "broker/storage/files/checkpoint.h"
 
 #define MIN_INSYNC        "min.insync.replicas"
@@ -262,6 +264,24 @@ static void put_entities(struct kexport *x, const char *folder, const char *type
     }
 }
 
+// ---- delegation tokens
+
+// Expired ones go, too, because the result must not depend on a clock. Kafka removes them.
+static void put_tokens(struct kexport *x)
+{
+    for (uint32_t node = kexport_first(x, kexport_find(x, KZ_TOKENS)); node;
+         node = tree_next_sibling(x->tree, node)) {
+        struct kcluster_topic t = {.name = ktoken_path(name_of(x, node), &x->mem)};
+        struct kraft_record r = kraft_record_of(KRAFT_TOKEN_RECORD);
+        if (kznode_get_token(tree_node_data(x->tree, node), &x->mem, &t) &&
+            ktoken_read(&t, &x->mem, &r.token)) {
+            kexport_put(x, &r);
+        } else {
+            note(x, node, SLICE_LIT("the token"), "is left out, because it is malformed");
+        }
+    }
+}
+
 // ---- ACLs
 
 // An older Kafka ignores a range of hosts, and cannot list an unknown operation. Such an ACL is
@@ -368,6 +388,7 @@ void kexport_entities(struct kexport *x)
     put_entities(x, KZ_USERS, "user");
     put_entities(x, KZ_CLIENTS, "client-id");
     put_entities(x, KZ_IPS, "ip");
+    put_tokens(x);
     put_patterns(x, KZ_ACLS, KACL_LITERAL);
     put_patterns(x, KZ_PREFIXED_ACLS, KACL_PREFIXED);
 }

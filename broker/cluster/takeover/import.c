@@ -10,6 +10,7 @@
 #include "broker/cluster/takeover/origin.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/metadata/acl.h"
+#include "broker/metadata/token.h"
 #include "broker/storage/files/names.h"
 #include "disk/snapfile.h"
 #include "limits.h"
@@ -224,7 +225,7 @@ static void put_topics(struct importing *x)
     arena_fini(&mem);
 }
 
-// ---- settings other than those of topics, quotas, SCRAM credentials and ACLs
+// ---- settings other than those of topics, quotas, SCRAM credentials, tokens and ACLs
 
 static void collect_entity(void *importing, struct kcluster_update *u)
 {
@@ -247,6 +248,12 @@ static int compare_entities(const void *x, const void *y)
 static void put_entity(struct importing *x, const struct kcluster_topic *t)
 {
     struct kacl_target of;
+    if (ktoken_is_path(t->name)) {
+        struct slice id = slice_skip(t->name, strlen(KTOKEN_FOLDER));
+        kznode_put_token(&x->data, t);
+        put(x, arena_fmt(&x->mem, "%s/%.*s", KZ_TOKENS, SLICE_ARG(id)));
+        return;
+    }
     if (!kacl_read_path(t->name, &of)) {
         put_settings(x, arena_fmt(&x->mem, "%s/%.*s", KZ_CONFIG, SLICE_ARG(t->name)), t, false);
         return;

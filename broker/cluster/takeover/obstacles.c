@@ -191,11 +191,12 @@ static void examine_feature(struct search *x, const void *entry)
 static void examine_token(struct search *x, const void *entry)
 {
     const struct token_record *t = &((const struct kraft_token *)entry)->r;
-    report(x, ALL_WAYS,
-           (struct remedy){"delegation-tokens", "--expire --expiry-time-period -1 --hmac HMAC"},
-           "%.*s has the delegation token %.*s, and reeve-broker accepts none; give its users "
-           "another login, look up its HMAC with --describe, and run with a SASL login",
-           SLICE_ARG(t->owner), SLICE_ARG(t->token_id));
+    if (x->s->is_broker && !*ksettings_token_key(x->s)) {
+        report(x, WARNING, none,
+               "this broker will refuse the delegation token %.*s of %.*s, because its file has no "
+               "delegation.token.secret.key",
+               SLICE_ARG(t->token_id), SLICE_ARG(t->owner));
+    }
 }
 
 // An older Kafka stores any text as a host, and matches it only with the same text.

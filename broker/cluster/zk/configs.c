@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Publishes and changes ACLs, and the settings in /config of all entities but topics.
+// Publishes and changes ACLs, delegation tokens, and the settings in /config of all entities but
+// topics.
 #include "base/mem.h"
+#include "broker/base/token_entity.h"
 #include "broker/cluster/zk/source_internal.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
@@ -11,10 +13,14 @@ static const struct place {
     const char *name, *path;
     enum kzk_cache cache;
     bool of_acls;
+    bool (*get)(struct slice text, struct arena *a, struct kcluster_topic *t);
+    void (*put)(struct buf *b, const struct kcluster_topic *t);
 } places[] = {
-    {"acls/literal/", KZ_ACLS, KZK_ACLS, true},
-    {"acls/prefixed/", KZ_PREFIXED_ACLS, KZK_PREFIXED_ACLS, true},
-    {"", KZ_CONFIG, KZK_CONFIGS, false}, // must be last, because it matches every name
+    {"acls/literal/", KZ_ACLS, KZK_ACLS, true, kznode_get_acls, kznode_put_acls},
+    {"acls/prefixed/", KZ_PREFIXED_ACLS, KZK_PREFIXED_ACLS, true, kznode_get_acls, kznode_put_acls},
+    {KTOKEN_FOLDER, KZ_TOKENS, KZK_TOKENS, false, kznode_get_token, kznode_put_token},
+    // This must be last, because it matches every name.
+    {"", KZ_CONFIG, KZK_CONFIGS, false, kznode_get_settings, kznode_put_settings},
 };
 enum { PLACES = sizeof(places) / sizeof(*places) };
 
@@ -35,7 +41,7 @@ static bool is_entity(const char *path)
 static bool read_entity(const struct place *at, struct slice data, struct arena *a,
                         struct kcluster_topic *t)
 {
-    return !data.n || (at->of_acls ? kznode_get_acls : kznode_get_settings)(data, a, t);
+    return !data.n || at->get(data, a, t);
 }
 
 // Tells sweep.c whether a znode is without settings. `name` is below at->path.
@@ -85,12 +91,14 @@ void kzk_publish_entity(struct kzk *k, const char *path)
     while (at < places + PLACES && !(name = kznode_below(path, at->path))) {
         at++;
     }
-    if (!name || !is_in_folder_of_entities(name)) {
+    if (!name || (at->cache != KZK_TOKENS && !is_in_folder_of_entities(name))) {
         return;
     }
-    note_with_parent(k, at, name);
-    if (!is_entity(name)) {
-        return;
+    if (at->cache != KZK_TOKENS) {
+        note_with_parent(k, at, name);
+        if (!is_entity(name)) {
+            return;
+        }
     }
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&update->mem, sizeof(*t));
@@ -248,8 +256,28 @@ static bool is_unknown_to_kafka(const struct changes *c)
            kznode_below(c->path, KZ_CLIENT_METRICS);
 }
 
+static bool is_token(const struct changes *c)
+{
+    return c->place->cache == KZK_TOKENS;
+}
+
+static void notify(const struct changes *c)
+{
+    struct slice name = slice_skip(c->name.name, strlen(c->place->name));
+    if (c->place->of_acls) {
+        kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS, name);
+    } else if (is_token(c)) {
+        kzk_notify_token(c->k, name);
+    } else if (!is_unknown_to_kafka(c)) {
+        kzk_notify_config(c->k, "", name);
+    }
+}
+
 static void on_deleted(void *ctx, const struct reeve_result *r)
 {
+    if (!r->error || r->maybe_done) {
+        notify(ctx);
+    }
     if (r->error == REEVE_BAD_VERSION) {
         run_next(ctx);
     } else if (r->error && r->error != REEVE_NO_NODE) {
@@ -296,16 +324,6 @@ static void remove_entity(struct changes *c, int32_t version)
     }
 }
 
-static void notify(const struct changes *c)
-{
-    if (c->place->of_acls) {
-        kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS,
-                        slice_skip(c->name.name, strlen(c->place->name)));
-    } else if (!is_unknown_to_kafka(c)) {
-        kzk_notify_config(c->k, "", c->name.name);
-    }
-}
-
 static void on_written(void *ctx, const struct reeve_result *r)
 {
     struct changes *c = ctx;
@@ -315,7 +333,7 @@ static void on_written(void *ctx, const struct reeve_result *r)
     if (r->error == REEVE_BAD_VERSION || r->error == REEVE_NODE_EXISTS) {
         run_next(c);
     } else if (r->error == REEVE_NO_NODE) {
-        c->made = strlen(c->place->path);
+        c->made = is_token(c) ? 0 : strlen(c->place->path); // the first token makes its folder
         make_parent(c);
     } else if (r->error) {
         fail(c, r);
@@ -391,8 +409,8 @@ static const char *encode_changed(const struct changes *c, bool exists, struct s
         why = "its znode is malformed; correct or delete it in the coordination service";
     } else {
         apply(c, c->queue[c->done], &t, &a);
-        if (t.settings_n || (exists && !is_unknown_to_kafka(c))) {
-            (c->place->of_acls ? kznode_put_acls : kznode_put_settings)(json, &t);
+        if (t.settings_n || (exists && !is_unknown_to_kafka(c) && !is_token(c))) {
+            c->place->put(json, &t);
         }
         if (json->n > KZK_NODE_MAX) {
             why = "all its ACLs or settings together would not fit into 1,000,000 bytes";

@@ -76,6 +76,15 @@ void kzk_notify_acls(struct kzk *k, bool prefixed, struct slice name)
     }
 }
 
+void kzk_notify_token(struct kzk *k, struct slice id)
+{
+    if (k->has_kafka_brokers) {
+        struct notification *n = new_notification(k, KZ_TOKEN_CHANGES, "token_change_");
+        buf_put_slice(&n->data, id);
+        write_notification(n);
+    }
+}
+
 static void write_isr(void *ctx)
 {
     struct kzk *k = ctx;

@@ -62,6 +62,7 @@ enum kzk_cache {
     KZK_DIR_EVENTS,
     KZK_PRODUCER_IDS,
     KZK_MEMBERS,
+    KZK_TOKENS,
     KZK_CACHES
 };
 
@@ -352,7 +353,7 @@ void kzk_announce_deletions(struct kzk *k); // keeps delete.topic.enable in /con
 void kzk_show_requested(struct kcluster_topic *t, const struct kcluster_target *all, int32_t n,
                         struct arena *a);
 
-// configs.c: ACLs, and the settings of users, clients, addresses, brokers and groups
+// configs.c: ACLs, tokens, and the settings of users, clients, addresses, brokers and groups
 void kzk_publish_entity(struct kzk *k, const char *path); // ignores paths that are not entities
 void kzk_change_entity(struct kzk *k, struct kcluster_change *change); // takes ownership
 
@@ -368,6 +369,7 @@ void kzk_sweep_fini(struct kzk *k);
 void kzk_notify_config(struct kzk *k, const char *kind, struct slice name);
 // `name` is the resource, such as "Topic/T".
 void kzk_notify_acls(struct kzk *k, bool prefixed, struct slice name);
+void kzk_notify_token(struct kzk *k, struct slice id);
 void kzk_notify_isr(struct kzk *k, struct slice topic, int32_t partition);
 void kzk_notify_offline(struct kzk *k);
 void kzk_consume_notifications(struct kzk *k); // only for the controller

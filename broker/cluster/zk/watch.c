@@ -21,6 +21,7 @@ static const char *const cached[KZK_CACHES] = {
     [KZK_DIR_EVENTS] = KZ_DIR_EVENTS,
     [KZK_PRODUCER_IDS] = KZ_PRODUCER_IDS,
     [KZK_MEMBERS] = KZ_MEMBERS,
+    [KZK_TOKENS] = KZ_TOKENS,
 };
 
 bool kzk_node(const struct kzk *k, enum kzk_cache cache, const char *path, struct arena *a,

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/slice_text.h"
+#include "broker/base/token_entity.h"
 #include "broker/cluster/znodes/fence.h"
 #include "broker/wire/kid.h"
 
@@ -420,6 +421,79 @@ void kznode_put_settings(struct buf *b, const struct kcluster_topic *t)
         put_text(b, t->settings[i].value);
     }
     buf_fmt(b, "}}");
+}
+
+// ---- delegation tokens. Kafka: DelegationTokenManagerZk
+
+// Null: it is no list of texts.
+static struct slice join(const json_t *list, struct arena *a)
+{
+    struct buf b = {0};
+    bool good = json_is_array(list);
+    for (size_t i = 0; good && i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        good = text != NULL;
+        buf_fmt(&b, "%s%s", i ? "," : "", good ? text : "");
+    }
+    struct slice all = !good ? SLICE_NULL : b.n ? arena_copy(a, buf_slice(&b)) : SLICE_LIT("");
+    buf_fini(&b);
+    return all;
+}
+
+bool kznode_get_token(struct slice text, struct arena *a, struct kcluster_topic *t)
+{
+    static const char *const keys[KTOKEN_SETTINGS] = {KTOKEN_EXPIRY,   KTOKEN_ISSUE,    KTOKEN_MAX,
+                                                      KTOKEN_OWNER,    KTOKEN_RENEWERS, KTOKEN_ID,
+                                                      KTOKEN_REQUESTER};
+    json_t *j = parse(text);
+    struct kcluster_setting *all = arena_alloc(a, KTOKEN_SETTINGS * sizeof(*all));
+    bool good = true;
+    for (int i = 0; i < KTOKEN_SETTINGS; i++) {
+        const json_t *value = json_object_get(j, keys[i]);
+        if (!value && strcmp(keys[i], KTOKEN_REQUESTER) == 0) {
+            value = json_object_get(j, KTOKEN_OWNER);
+        }
+        bool is_list = strcmp(keys[i], KTOKEN_RENEWERS) == 0;
+        all[i] = (struct kcluster_setting){slice_str(keys[i]),
+                                           is_list ? join(value, a) : value_of(value, a)};
+        good &= all[i].value.p != NULL;
+    }
+    t->settings = all;
+    t->settings_n = good ? KTOKEN_SETTINGS : 0;
+    json_decref(j);
+    return good;
+}
+
+static void put_token_member(struct buf *b, struct kcluster_setting s)
+{
+    put_text(b, s.key);
+    buf_put_u8(b, ':');
+    if (slice_ends_with(s.key, "Timestamp")) {
+        buf_put_slice(b, s.value);
+    } else if (slice_eq_str(s.key, KTOKEN_RENEWERS)) {
+        buf_put_u8(b, '[');
+        while (s.value.n) {
+            put_text(b, slice_cut(&s.value, ','));
+            buf_fmt(b, "%s", s.value.n ? "," : "");
+        }
+        buf_put_u8(b, ']');
+    } else {
+        put_text(b, s.value);
+    }
+}
+
+// Kafka before 3.3 reads only version 1, in which the owner is the requester.
+void kznode_put_token(struct buf *b, const struct kcluster_topic *t)
+{
+    struct slice owner = SLICE_NULL, requester = SLICE_NULL;
+    buf_put_u8(b, '{');
+    for (const struct kcluster_setting *s = t->settings; s < t->settings + t->settings_n; s++) {
+        owner = slice_eq_str(s->key, KTOKEN_OWNER) ? s->value : owner;
+        requester = slice_eq_str(s->key, KTOKEN_REQUESTER) ? s->value : requester;
+        put_token_member(b, *s);
+        buf_put_u8(b, ',');
+    }
+    buf_fmt(b, "\"version\":%d}", slice_eq(owner, requester) ? 1 : 3);
 }
 
 // ---- ACLs

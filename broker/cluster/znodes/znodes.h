@@ -51,6 +51,10 @@ bool kznode_get_acls(struct slice text, struct arena *a, struct kcluster_topic *
 void kznode_put_acls_change(struct buf *b, bool prefixed, struct slice name); // "Topic/T"
 void kznode_put_acls(struct buf *b, const struct kcluster_topic *t);
 
+// /delegation_token/tokens/ID: the settings of broker/base/token_entity.h.
+bool kznode_get_token(struct slice text, struct arena *a, struct kcluster_topic *t);
+void kznode_put_token(struct buf *b, const struct kcluster_topic *t);
+
 // /admin/reassign_partitions, /admin/preferred_replica_election, and reports of offline replicas.
 const struct kcluster_target *kznode_get_targets(struct slice text, struct arena *a, int32_t *n);
 void kznode_put_targets(struct buf *b, const struct kcluster_target *w, int32_t n);

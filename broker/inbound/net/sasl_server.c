@@ -18,7 +18,7 @@
 
 #define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
 
-enum result { MORE, PROVED, REFUSED };
+enum result { MORE, PROVED, REFUSED, WAITS };
 
 static const struct klistener *listener_of(const struct kconn *c)
 {
@@ -69,9 +69,11 @@ static void log_refusal(const struct kconn *c, const char *what)
 
 // ---- deleted users
 
-static bool uses_scram(const struct kconn *c)
+// The owner of a delegation token needs no password.
+static bool uses_password(const struct kconn *c)
 {
-    return listener_of(c)->sasl.is_on &&
+    const struct klogin *a = &c->login;
+    return listener_of(c)->sasl.is_on && !a->is_by_token && !a->token_id.p &&
            (c->login.mechanism == KSASL_SCRAM_SHA_256 || c->login.mechanism == KSASL_SCRAM_SHA_512);
 }
 
@@ -98,7 +100,7 @@ static void revoke(struct kconn *c, struct slice user)
 {
     struct klogin *a = &c->login;
     struct slice own = a->user ? slice_str(a->user) : a->claimed_user;
-    if (!uses_scram(c) || c->closing || a->is_of_node || a->is_revoked || !own.p ||
+    if (!uses_password(c) || c->closing || a->is_of_node || a->is_revoked || !own.p ||
         !slice_eq(own, user)) {
         return;
     }
@@ -140,7 +142,7 @@ static bool is_deleted_at_controller(const struct kconn *c, struct slice user)
 static bool is_revoked(struct kconn *c, const struct krequest *r)
 {
     struct klogin *a = &c->login;
-    if (!a->user || !uses_scram(c)) {
+    if (!a->user || !uses_password(c)) {
         return a->is_revoked;
     }
     if (!c->net->set->is_quorum) {
@@ -220,6 +222,59 @@ static enum result step_plain(struct kconn *c, struct slice token, const char **
     return !acts_as.n || slice_eq(acts_as, user) ? PROVED : REFUSED;
 }
 
+static bool find_user_keys(struct kconn *c, struct slice user, enum scram_digest digest,
+                           struct scram_keys *keys, const char **why)
+{
+    struct klogin *a = &c->login;
+    struct slice stored = kauth_credential(c->net->auth, user, ksasl_name(a->mechanism), &a->mem);
+    a->claimed_user = stored.p ? user : SLICE_NULL;
+    *why = stored.p ? "the password that the cluster keeps is malformed"
+                    : "there is no such user for this mechanism";
+    return stored.p && scram_keys_read(keys, digest, stored);
+}
+
+// Returns the delegation token of the exchange, if it is valid now.
+static struct ktoken *find_token(struct kconn *c, const char **why)
+{
+    struct klogin *a = &c->login;
+    struct ktoken *t = kdelegation_find(c->net->auth, a->token_id);
+    a->claimed_user = t ? arena_copy(&a->mem, ktoken_user(t->r.owner)) : SLICE_NULL;
+    if (!t) {
+        *why = kdelegation_is_on(c->net->auth) ? "there is no such delegation token"
+               : c->net->set->is_quorum        ? "a controller listener takes no delegation tokens"
+                                        : "delegation tokens need delegation.token.secret.key";
+        return NULL;
+    }
+    *why = arena_fmt(&a->mem, "the delegation token %.*s %s", SLICE_ARG(a->token_id),
+                     a->claimed_user.p ? "has expired" : "is not owned by a user");
+    return a->claimed_user.p && ktoken_end_ms(&t->r) > c->net->env->wall.ms ? t : NULL;
+}
+
+static void on_token_waited(void *conn)
+{
+    struct kconn *c = conn;
+    c->login.checking = false;
+    if (!c->closing) {
+        klogin_step(c, c->login.first);
+        kconn_on_waited(c);
+    }
+}
+
+// Clients give up after a refusal, and another broker may have made the token a moment ago.
+static bool awaits_token(struct kconn *c, struct slice first)
+{
+    struct klogin *a = &c->login;
+    if (a->first.p || !kdelegation_is_on(c->net->auth) ||
+        kdelegation_find(c->net->auth, a->token_id)) {
+        return false;
+    }
+    a->first = arena_copy(&a->mem, first);
+    a->checking = true;
+    ktimer_init(&a->delay, on_token_waited, c);
+    kloop_after(c->net->loop, &a->delay, KTOKEN_WAIT_MS);
+    return true;
+}
+
 static enum result begin_scram(struct kconn *c, struct slice token, struct buf *out,
                                const char **why)
 {
@@ -233,14 +288,14 @@ static enum result begin_scram(struct kconn *c, struct slice token, struct buf *
     if (!user.p) {
         return REFUSED;
     }
-    struct slice stored = kauth_credential(c->net->auth, user, ksasl_name(a->mechanism), &a->mem);
-    *why = "there is no such user for this mechanism";
-    if (!stored.p) {
-        return REFUSED;
+    a->token_id = first.is_token ? user : SLICE_NULL;
+    if (first.is_token && awaits_token(c, token)) {
+        return WAITS;
     }
-    a->claimed_user = user;
-    *why = "the password that the cluster keeps is malformed";
-    if (!scram_keys_read(&keys, digest, stored)) {
+    struct ktoken *t = first.is_token ? find_token(c, why) : NULL;
+    if (t) {
+        keys = *kdelegation_keys(c->net->auth, t, digest);
+    } else if (first.is_token || !find_user_keys(c, user, digest, &keys, why)) {
         return REFUSED;
     }
     kauth_nonce(c->net->auth, nonce);
@@ -259,8 +314,21 @@ static enum result step_scram(struct kconn *c, struct slice token, struct buf *o
     bool is_proved = scram_server_end(&a->scram, token, out);
     scram_server_fini(&a->scram);
     a->proving = false;
-    *why = "wrong password";
-    return is_proved ? PROVED : REFUSED;
+    if (!is_proved) {
+        *why = !a->token_id.p ? "wrong password"
+                              : arena_fmt(&a->mem,
+                                          "wrong secret for the delegation token %.*s, or it was "
+                                          "made with another delegation.token.secret.key",
+                                          SLICE_ARG(a->token_id));
+        return REFUSED;
+    }
+    const struct ktoken *t = a->token_id.p ? find_token(c, why) : NULL;
+    if (a->token_id.p && !t) {
+        return REFUSED;
+    }
+    a->is_by_token = t != NULL;
+    a->token_ms = t ? ktoken_end_ms(&t->r) - c->net->env->wall.ms : 0;
+    return PROVED;
 }
 
 // ---- the exchange of tokens
@@ -367,7 +435,7 @@ static void conclude(struct kconn *c, enum result result, const char *why, struc
         klogin_refuse(c, why);
     }
     if (result != MORE) {
-        a->claimed_user = SLICE_NULL;
+        a->claimed_user = a->token_id = a->first = SLICE_NULL;
         arena_reset(&a->mem);
     }
     if (result == REFUSED && c->net->set->refusal_delay_ms) {
@@ -520,7 +588,9 @@ void klogin_step(struct kconn *c, struct slice token)
     const char *why = NULL;
     enum result result = c->login.mechanism == KSASL_PLAIN ? step_plain(c, token, &why)
                                                            : step_scram(c, token, &out, &why);
-    conclude(c, result, why, buf_slice(&out));
+    if (result != WAITS) {
+        conclude(c, result, why, buf_slice(&out));
+    }
     buf_fini(&out);
 }
 

@@ -9,7 +9,8 @@
 //
 // With connections.max.reauth.ms, and before its token expires, a client has to authenticate again
 // as the same user, and with the same mechanism. A SCRAM login ends when its user loses her last
-// password, but not when the password changes.
+// password, but not when the password changes. A login with a delegation token lasts until the
+// expiry that the token has had at the login.
 #pragma once
 
 #include "broker/auth/auth.h"
@@ -29,12 +30,15 @@ struct klogin {
     struct mono until;         // the deadline to authenticate again; 0 ns: none
     bool is_revoked;           // SCRAM: its user has been deleted
     bool is_of_node;           // SCRAM: another broker has used it
+    bool is_by_token;          // SCRAM: with a delegation token of `user`
+    struct slice token_id;     // of the present exchange, in `mem`; null: it has none
+    struct slice first;        // in `mem`: the first message, once it has waited for its token
     bool proving;              // SCRAM: the server has sent its challenge
     struct slice claimed_user; // in `mem`
     struct arena mem;
     struct scram_server scram;
     bool checking;       // the last token waits for a job, or for `delay`
-    struct ktimer delay; // of a refusal
+    struct ktimer delay; // of a refusal, or for a delegation token
     struct kgssapi_step kerberos;
     struct kissuer_wait issuer; // OAUTHBEARER: for keys with which to check `bearer`
     struct jwt_message bearer;  // in `mem`

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/outbound/changes/admin.h"
 
+#include "broker/outbound/changes/token_changes.h"
+
 void kadmin_init(struct kadmin *admin)
 {
     admin->placed = admin->env->seed >> 32;
     knames_init(&admin->changes, admin->env->seed);
     kpurgatory_init(&admin->waits, admin->loop);
     knames_init(&admin->auto_create.creations, admin->env->seed);
+    ktoken_sweeps_init(admin);
 }
 
 void kadmin_fini(struct kadmin *admin)

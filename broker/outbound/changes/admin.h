@@ -30,6 +30,11 @@ struct kadmin {
         bool has_next;
         struct kchange change; // for the next block
     } ids;                     // of producers
+    struct {
+        struct ktimer timer;
+        struct kchange last; // of the sweep
+        bool is_hastened, is_behind;
+    } tokens; // token_changes.c
 };
 
 // The caller has set all members up to `cluster`.

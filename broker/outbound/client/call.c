@@ -82,6 +82,7 @@ void kcall_init(struct kcall *c, struct ktask *t, struct kto to, int16_t key, co
     case KAPI_alter_link:
     case KAPI_alter_user_scram_credentials:
     case KAPI_create_delegation_token:
+    case KAPI_expire_delegation_token:
     case KAPI_add_raft_voter:
     case KAPI_remove_raft_voter:
     case KAPI_transfer_quorum:

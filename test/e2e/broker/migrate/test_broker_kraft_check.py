@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """--check-config on a node of Kafka 4.4: it names each obstacle, and its commands remove them."""
 import pathlib
-import re
 import zlib
 
 import pytest
 from cluster import KRAFT, Cluster
 from kraft_steps import obstacles, remove_obstacles
-from logins import PLAIN
 
 CONFIGS = "kafka-configs.sh"
 
@@ -56,26 +54,12 @@ def test_the_commands_remove_the_obstacles(tmp_path):
 
 
 @pytest.mark.long
-def test_tiered_topics_and_tokens(tmp_path):
+def test_tiered_topics(tmp_path):
     """Only the controller has tiered storage on, so the broker has no store."""
-    with Cluster(tmp_path, ["controller", "broker"],
-                 {"delegation.token.secret.key": "secret"}, mode=KRAFT) as c:
+    with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.secure().nodes
         controller.properties["remote.log.storage.system.enable"] = "true"
         c.format("--feature", "streams.version=0").start()
         c.create("t", [[2]], {"remote.storage.enable": "true"})
         c.tool(CONFIGS, "--alter", "--broker-defaults", "--add-config", "log.retention.ms=-5")
         remove_obstacles(c, broker, 2)
-
-        (tmp_path / "login").write_text(
-            f"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nssl.truststore.type=PEM\n"
-            f"ssl.truststore.location={c.common['ssl.truststore.location']}\n"
-            f'sasl.jaas.config={PLAIN}username="node" password="secret";\n')
-        tokens = ["kafka-delegation-tokens.sh", "--command-config", tmp_path / "login",
-                  "--bootstrap-server", broker.properties["listeners"].split("//")[-1]]
-        made = c.tools.check(*tokens, "--create", "--max-life-time-period", -1)
-        (line,) = c.wait(lambda: obstacles(broker), "the token is found")
-        assert "User:node has the delegation token" in line
-        hmac = re.search(r"\S{86}==", made)[0]
-        c.tools.check(*tokens, *line[line.index("--expire"):].replace("HMAC", hmac).split())
-        c.wait(lambda: not obstacles(broker), "the token is gone")

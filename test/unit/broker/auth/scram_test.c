@@ -35,7 +35,7 @@ static void test_client(void **state)
     (void)state;
     struct scram_client c;
     struct buf out = {0};
-    scram_client_begin(&c, SCRAM_SHA_256, SLICE_LIT("user"), SLICE_LIT(NONCE), &out);
+    scram_client_begin(&c, SCRAM_SHA_256, SLICE_LIT("user"), false, SLICE_LIT(NONCE), &out);
     assert_out(&out, FIRST);
     assert_true(scram_client_prove(&c, SLICE_LIT("pencil"), SLICE_LIT(SECOND), &out));
     assert_out(&out, THIRD);
@@ -131,7 +131,7 @@ static void test_challenges(void **state)
     for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
         struct scram_client c;
         struct buf out = {0};
-        scram_client_begin(&c, SCRAM_SHA_256, SLICE_LIT("user"), SLICE_LIT(NONCE), &out);
+        scram_client_begin(&c, SCRAM_SHA_256, SLICE_LIT("user"), false, SLICE_LIT(NONCE), &out);
         assert_false(scram_client_prove(&c, SLICE_LIT("pencil"), slice_str(wrong[i]), &out));
         scram_client_fini(&c);
         buf_fini(&out);

@@ -39,6 +39,11 @@ static const struct example {
     {KCOMMON_UNCLEAN, {B | C, B | C, B}, {NO, NO, 1}, 0, ": false (nodes 0, 1), true (node 2)"},
     {KCOMMON_UNCLEAN, {C, B | C, B}, {1, NO, 1}, 1, ""},
     {KCOMMON_AUTHORIZER, {C, B, B}, {1, 0, 0}, NO, ": not set (nodes 1, 2), set (node 0)"},
+    {KCOMMON_TOKEN_LIFETIME, {C, B, B}, {31536000000, NO, NO}, 31536000000, ""},
+    {KCOMMON_TOKEN_LIFETIME, {B, B, B}, {9, NO, 5}, 5, "of these the cluster takes 5"},
+    {KCOMMON_TOKEN_KEY, {C, B, B}, {NO, 7, 7}, NO, ""},
+    {KCOMMON_TOKEN_KEY, {B, B, B}, {NO, 0, 0}, NO, ""}, // an earlier release
+    {KCOMMON_TOKEN_KEY, {B, B | C, C}, {NO, 7, 7}, NO, "that ignores it (node 0), one with the hash"},
     {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {5, 5, 9}, NO, ": 5 (nodes 0, 1), 9 (node 2)"},
     {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {NO, 5, 5}, NO, ""}, // an earlier release
     {KCOMMON_RETENTION_MS, {C, B, B}, {NO, 5, 5}, NO, ""},

@@ -165,7 +165,14 @@ static void the_records_of_an_entity_share_its_znode(void **state)
     allow(S("g"), KACL_LITERAL, KACL_DENY, 1);
     allow(S("g"), KACL_LITERAL, KACL_ALLOW, 2);
     allow(S("g"), KACL_PREFIXED, KACL_DENY, 3);
+    APPLY(TOKEN, token, .owner = S("User:a b"), .requester = S("User:a b"), .token_id = S("x"),
+          .renewers = (struct slice[]){S("User:,"), S("User:c")}, .renewers_n = 2,
+          .issue_timestamp = 1, .expiration_timestamp = 2, .max_timestamp = 3);
     assert_int_equal(import(), ERR_OK);
+    expect("/delegation_token/tokens/x",
+           "{'expiryTimestamp':2,'issueTimestamp':1,'maxTimestamp':3,'owner':'User%3Aa%20b',"
+           "'renewers':['User%3A%2C','User%3Ac'],'tokenId':'x','tokenRequester':'User%3Aa%20b',"
+           "'version':1}");
     expect("/config/users/a%2Fb", "{'SCRAM-SHA-512':'salt=cw==,stored_key=dA==,server_key=dQ==,"
                                   "iterations=4096','producer_byte_rate':'10000000000000000'}");
     expect("/config/users/a%2Fb/clients/<default>", "{'request_percentage':'0.1'}");

@@ -151,7 +151,9 @@ static void the_cluster(void **state)
     token.token.owner = SLICE_LIT("User:alice");
     token.token.token_id = SLICE_LIT("x1");
     apply(r, &token);
-    expect(r, BOTH, "User:alice has the delegation token x1");
+    expect(r, 0, "will refuse the delegation token x1 of User:alice");
+    r->set.token_key = arena_fmt(&r->set.mem, "SECRET");
+    expect(r, 0, NULL);
 }
 
 static void settings(void **state)

@@ -101,10 +101,9 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                            NULL};
     for (const struct kroute *route = kroutes; route < kroutes + kroutes_n; route++) {
         const char *name = kapi_find(route->key)->name;
-        bool is_always_refused = strstr(name, "_delegation_token");
         if (!is_among(name, audited) && !is_among(name, reading) &&
             !is_among(name, of_applications) && !is_among(name, of_nodes) &&
-            route->key != KAPI_alter_partition && !is_always_refused) {
+            route->key != KAPI_alter_partition) {
             fail_msg("%s needs a row in audit.def, if it changes the cluster", name);
         }
     }
