@@ -49,7 +49,8 @@ static bool check_name(struct khandlers *h, struct kpending *op, struct kpending
     if (i->is_duplicate) {
         kpending_refuse(op, i, KERR_INVALID_REQUEST, "the request names this topic twice");
     } else if (slice_eq_str(i->name, "__cluster_metadata")) {
-        kpending_refuse(op, i, KERR_INVALID_REQUEST, "Kafka keeps this name for itself");
+        kpending_refuse(op, i, KERR_INVALID_REQUEST,
+                        "Creation of internal topic __cluster_metadata is prohibited.");
     } else if (!is_valid) {
         kpending_refuse(op, i, KERR_INVALID_TOPIC,
                         "the name of a topic has 1 to 249 letters, digits, '.', '_' and '-'");
