@@ -11,10 +11,7 @@
 #include "base/mem.h"
 #include "broker/inbound/net/net.h"
 
-enum {
-    WINDOW_MS = 10000,      // a rate is an average over this time, as in Kafka
-    THROTTLE_MAX_MS = 30000 // clients have given up by then
-};
+enum { THROTTLE_MAX_MS = 30000 }; // clients have given up by then
 
 struct kaddress {
     struct kname name; // first
@@ -48,10 +45,11 @@ void kaddress_fmt(const struct net_addr *a, char text[KADDRESS_TEXT])
 // ---- addresses
 
 // An address without connections is kept while its rate may still matter.
-static void forget_unused(struct kadmission *a, struct mono now)
+static void forget_unused(struct knet *net)
 {
+    struct kadmission *a = &net->admission;
     for (struct kaddress *x = TAILQ_FIRST(&a->unused), *next;
-         x && mono_diff_ms(now, x->unused_since) >= WINDOW_MS; x = next) {
+         x && mono_diff_ms(net->env->now, x->unused_since) >= kquotas_span_ms(net); x = next) {
         next = TAILQ_NEXT(x, unused_link);
         TAILQ_REMOVE(&a->unused, x, unused_link);
         knames_del(&a->addresses, &x->name);
@@ -270,7 +268,7 @@ void kadmission_on_looked_up(struct knet *net, const struct env_event *ev)
 static struct kaddress *count(struct knet *net, size_t listener, const char ip[KADDRESS_TEXT])
 {
     struct kadmission *a = &net->admission;
-    forget_unused(a, net->env->now);
+    forget_unused(net);
     a->listeners[listener].count++;
     a->count++;
     kadmission_tell_files(net);
@@ -322,14 +320,14 @@ static bool check_counts(struct knet *net, size_t listener, const struct kaddres
 }
 
 // How long a rate, which may be NULL, would throttle one more connection.
-static int32_t throttle_ms(const struct kaccount *rate, struct mono now)
+static int32_t throttle_ms(const struct knet *net, const struct kaccount *rate)
 {
     if (!rate) {
         return 0;
     }
     struct kaccount then = *rate;
-    kaccount_owe(&then, now, 1);
-    return kaccount_wait_ms(&then, now, WINDOW_MS, THROTTLE_MAX_MS);
+    kaccount_owe(&then, net->env->now, 1);
+    return kaccount_wait_ms(&then, net->env->now, kquotas_span_ms(net), THROTTLE_MAX_MS);
 }
 
 static bool check_arrival(struct knet *net, size_t listener, struct kaddress *from)
@@ -338,7 +336,7 @@ static bool check_arrival(struct knet *net, size_t listener, struct kaddress *fr
         return false;
     }
     from->rate.rate = rate_of(net, from->text);
-    if (throttle_ms(&from->rate, net->env->now)) {
+    if (throttle_ms(net, &from->rate)) {
         return refuse(net, listener, from->text, "the quota connection_creation_rate",
                       from->rate.rate);
     }
@@ -353,8 +351,8 @@ static bool check_rates(struct knet *net, struct kconn *c)
     struct kaccount *listener = &a->listeners[c->listener].rate;
     struct kaccount *broker = is_protected(net, c->listener) ? NULL : &a->rate;
     const struct kaccount *slower =
-        throttle_ms(broker, now) > throttle_ms(listener, now) ? broker : listener;
-    int32_t ms = throttle_ms(slower, now);
+        throttle_ms(net, broker) > throttle_ms(net, listener) ? broker : listener;
+    int32_t ms = throttle_ms(net, slower);
     if (ms == THROTTLE_MAX_MS) {
         return refuse(net, c->listener, c->ip, "max.connection.creation.rate", slower->rate);
     }

@@ -12,7 +12,7 @@
 
 enum {
     THROTTLED_PERIOD_MS = 30 * 1000,
-    WINDOW_S = 10,                    // quota.window.num - 1 windows of quota.window.size.seconds
+    SPAN_MAX_S = 60 * 60,
     MUTATIONS_BURST_MS = 11000,       // Kafka: TokenBucket, with controller.quota.window.num
     THROTTLE_MAX_MS = 60 * 60 * 1000, // also for a quota of 0
     WORK_THROTTLE_MAX_MS = 1000       // for the time of handlers, as in Kafka
@@ -255,9 +255,10 @@ int32_t kquotas_on_response(struct krequest *r)
         bytes = account_of(r, KQUOTA_FETCH);
         kaccount_owe(bytes, now, (double)be32_get(r->out.p)); // includes the records in files
     }
-    int32_t ms = kaccount_wait_ms(bytes, now, WINDOW_S * 1000, THROTTLE_MAX_MS);
-    int32_t work_ms = kaccount_wait_ms(account_of(r, KQUOTA_REQUESTS), now, WINDOW_S * 1000,
-                                       WORK_THROTTLE_MAX_MS);
+    int32_t span_ms = kquotas_span_ms(r->net);
+    int32_t ms = kaccount_wait_ms(bytes, now, span_ms, THROTTLE_MAX_MS);
+    int32_t work_ms =
+        kaccount_wait_ms(account_of(r, KQUOTA_REQUESTS), now, span_ms, WORK_THROTTLE_MAX_MS);
     int32_t mutations_ms = r->exceeds_mutations ? mutations_wait_ms(r) : 0;
     const int32_t delays[KQUOTAS] = {[KQUOTA_PRODUCE] = r->head.key == KAPI_produce ? ms : 0,
                                      [KQUOTA_FETCH] = r->head.key == KAPI_produce ? 0 : ms,
@@ -282,9 +283,16 @@ void kquotas_on_work(const struct krequest *r, double ms)
     kaccount_owe(account_of(r, KQUOTA_REQUESTS), r->net->env->now, ms);
 }
 
+int32_t kquotas_span_ms(const struct knet *net)
+{
+    int64_t whole = net->set->quota_windows > 1 ? net->set->quota_windows - 1 : 1;
+    int64_t seconds = whole * net->set->quota_window_s;
+    return 1000 * (seconds < SPAN_MAX_S ? (int32_t)seconds : SPAN_MAX_S);
+}
+
 int64_t kquotas_room(const struct krequest *r)
 {
     const struct kaccount *a = krequest_is_follower_fetch(r) ? NULL : account_of(r, KQUOTA_FETCH);
-    double bytes = a ? a->rate * (double)WINDOW_S : INT32_MAX;
+    double bytes = a ? a->rate * kquotas_span_ms(r->net) / 1000 : INT32_MAX;
     return bytes < INT32_MAX ? (int64_t)bytes : INT32_MAX;
 }

@@ -62,3 +62,5 @@ bool kquotas_may_mutate(const struct krequest *r);
 void kquotas_on_mutations(const struct krequest *r, int64_t partitions);
 // The most bytes of records for one response to a consumer, so that it does not exceed the quota.
 int64_t kquotas_room(const struct krequest *r);
+// The time over which a rate is an average. A client may use that much of its quota at once.
+int32_t kquotas_span_ms(const struct knet *net);

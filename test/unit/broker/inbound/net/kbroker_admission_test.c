@@ -130,6 +130,25 @@ static void test_rate_of_an_address(void **state)
     krig_free(&r);
 }
 
+static void test_the_windows_set_the_burst(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *settings;
+        int burst;
+    } cases[] = {{"quota.window.num=3\nquota.window.size.seconds=2\n", 4},
+                 {"quota.window.num=1\n", 1}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct krig *r = krig_new(cases[i].settings);
+        krig_tell_setting(r, "ips/<default>", "connection_creation_rate", "1");
+        for (int n = 0; n < cases[i].burst; n++) {
+            assert_true(connect_from(r, 1, BROKERS));
+        }
+        assert_false(connect_from(r, 1, BROKERS));
+        krig_free(&r);
+    }
+}
+
 static void test_rate_of_a_short_ipv6_address(void **state)
 {
     (void)state;
@@ -157,6 +176,7 @@ int main(void)
         cmocka_unit_test(test_a_lower_maximum_at_run_time),
         cmocka_unit_test(test_rate_of_the_broker),
         cmocka_unit_test(test_rate_of_an_address),
+        cmocka_unit_test(test_the_windows_set_the_burst),
         cmocka_unit_test(test_rate_of_a_short_ipv6_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
