@@ -2,7 +2,6 @@
 package suite;
 
 import static net.bytebuddy.matcher.ElementMatchers.*;
-import static org.junit.jupiter.api.AssertionFailureBuilder.assertionFailure;
 
 import java.lang.instrument.Instrumentation;
 import java.lang.reflect.Method;
@@ -11,13 +10,17 @@ import java.util.*;
 import java.util.concurrent.ExecutionException;
 import net.bytebuddy.agent.builder.AgentBuilder;
 import net.bytebuddy.asm.Advice;
+import net.bytebuddy.description.method.MethodDescription;
 import net.bytebuddy.implementation.bytecode.assign.Assigner;
+import net.bytebuddy.matcher.ElementMatcher;
 import org.apache.kafka.clients.admin.AlterConfigsResult;
+import org.apache.kafka.server.common.MetadataVersion;
 
 /** Diverts methods of Kafka's servers and test kits as their classes are loaded. */
 public class Agent {
-    static final String KIT = "org.apache.kafka.common.test.";
-    static final String NODES = KIT + "TestKitNodes$Builder";
+    /** Adds the code of an advice to methods of a class. */
+    record Patch(String type, ElementMatcher<MethodDescription> methods, Class<?> advice) {}
+
     static final String SERVER = """
         startup shutdown awaitShutdown isShutdown boundPort brokerState socketServer metadataCache
         replicaManager logManager groupCoordinator transactionCoordinator shareCoordinator
@@ -31,43 +34,70 @@ public class Agent {
 
     public static void premain(String options, Instrumentation jvm) {
         net.bytebuddy.agent.Installer.premain(options, jvm); // Mockito needs it for final classes.
-        Map<String, String> diverted = new HashMap<>(Map.of(
-            "kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads",
-            KIT + "junit.ClusterTestExtensions", "beforeEach afterEach",
-            "kafka.server.GroupCoordinatorBaseRequestTest", "isUnstableApiEnabled",
-            "org.junit.jupiter.api.AssertEquals", "failNotEqual",
-            "org.junit.jupiter.api.AssertTrue", "failNotTrue",
-            "org.apache.kafka.test.TestSslUtils", "generateKeyPair"));
-        if (!Main.KAFKA) {
-            diverted.putAll(Map.of(
-                "kafka.server.BrokerServer", SERVER + " config",
-                "kafka.server.ControllerServer", SERVER,
-                "kafka.server.SharedServer", "loader raftManager",
-                "kafka.utils.TestUtils$", "totalMetricValue",
-                "com.yammer.metrics.core.MetricsRegistry", "removeMetric",
-                KIT + "PreboundSocketFactoryManager", "getOrCreatePortForListener"));
-        }
-        String[] names = diverted.keySet().toArray(String[]::new);
-        new AgentBuilder.Default().disableClassFormatChanges()
+        List<Patch> patches = patches();
+        AgentBuilder builder = new AgentBuilder.Default().disableClassFormatChanges()
             .with(AgentBuilder.PoolStrategy.Default.FAST)
-            .ignore(not(namedOneOf(names).or(namedOneOf(NODES, Tiered.UTILS, Tiered.LIST_OFFSETS))))
-            .type(namedOneOf(names))
-            .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(Divert.class).on(
-                    namedOneOf(diverted.get(type.getName()).split("\\s")).and(not(isBridge())))))
-            .type(named("kafka.utils.TestUtils$"))
-            .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(AwaitChange.class).on(named("incrementalAlterConfigs"))))
-            .type(named(NODES))
-            .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(Separate.class).on(named("setCombined"))))
-            .type(named(Tiered.UTILS))
-            .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(Tiered.RollBySize.class).on(named("createTopicConfigForRemoteStorage"))))
-            .type(named(Tiered.LIST_OFFSETS))
-            .transform((builder, type, loader, module, domain) -> builder.visit(
-                Advice.to(Tiered.ExpectOurEpoch.class).on(isConstructor())))
-            .installOn(jvm);
+            .ignore(not(namedOneOf(patches.stream().map(Patch::type).toArray(String[]::new))));
+        for (Patch patch : patches) {
+            builder = builder.type(named(patch.type)).transform(
+                (to, type, loader, module, domain) ->
+                    to.visit(Advice.to(patch.advice).on(patch.methods)));
+        }
+        builder.installOn(jvm);
+    }
+
+    static List<Patch> patches() {
+        String kit = Release.KIT, utils = "kafka.utils.TestUtils$";
+        List<Patch> patches = new ArrayList<>(Release.PATCHES);
+        Collections.addAll(patches,
+            divert("kafka.server.QuorumTestHarness$", "verifyNoUnexpectedThreads"),
+            divert(kit + "junit.ClusterTestExtensions", "beforeEach afterEach"),
+            divert("kafka.server.GroupCoordinatorBaseRequestTest", "isUnstableApiEnabled"),
+            divert("org.apache.kafka.server.common.MetadataVersion", "latestTesting"),
+            divert("org.junit.jupiter.api.AssertEquals", "failNotEqual"),
+            divert("org.junit.jupiter.api.AssertTrue", "failNotTrue"),
+            divert("org.apache.kafka.test.TestSslUtils", "generateKeyPair"),
+            new Patch("org.apache.kafka.common.message.ApiMessageType",
+                      named("highestSupportedVersion"), OnlyReleased.class),
+            new Patch(utils, named("incrementalAlterConfigs"), AwaitChange.class),
+            new Patch(kit + "TestKitNodes$Builder", named("setCombined"), Separate.class),
+            new Patch(kit + "KafkaClusterTestKit$Builder", named("build"), NewCluster.class),
+            new Patch(Tiered.UTILS, named("createTopicConfigForRemoteStorage"),
+                      Tiered.EndSegments.class));
+        if (!Main.KAFKA) {
+            Collections.addAll(patches,
+                divert("kafka.server.BrokerServer", SERVER + " config"),
+                divert("kafka.server.ControllerServer", SERVER),
+                divert("kafka.server.SharedServer", "loader raftManager"),
+                divert(utils, "totalMetricValue"),
+                divert("com.yammer.metrics.core.MetricsRegistry", "removeMetric"),
+                divert(kit + "PreboundSocketFactoryManager", "getOrCreatePortForListener"));
+        }
+        return patches;
+    }
+
+    static Patch divert(String type, String methods) {
+        ElementMatcher.Junction<MethodDescription> isOneOf = namedOneOf(methods.split("\\s"));
+        return new Patch(type, isOneOf.and(not(isBridge())), Divert.class);
+    }
+
+    /** The harnesses turn on versions of requests that no release of Kafka serves by default. */
+    public static class OnlyReleased {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(value = 0, readOnly = false) boolean withUnreleased) {
+            withUnreleased = false;
+        }
+    }
+
+    public static class NewCluster {
+        @Advice.OnMethodEnter
+        static void enter() {
+            beginCluster();
+        }
+    }
+
+    public static void beginCluster() {
+        Run.current().cluster = new Cluster();
     }
 
     public static class Separate {
@@ -115,32 +145,15 @@ public class Agent {
             case "verifyNoUnexpectedThreads", "beforeEach", "afterEach" -> null;
             case "removeMetric" -> null; // Those of Meters outlive a test.
             case "isUnstableApiEnabled" -> false;
-            case "failNotEqual" -> onNotEqual(args[0], args[1], args[2]);
-            case "failNotTrue" -> onNotEqual(true, false, args[0]);
+            case "latestTesting" -> MetadataVersion.latestProduction();
+            case "failNotEqual" -> Intended.onNotEqual(args[0], args[1], args[2]);
+            case "failNotTrue" -> Intended.onNotEqual(true, false, args[0]);
             case "generateKeyPair" -> keyPair((String) args[0]);
             case "totalMetricValue" -> Meters.total(Node.of(args[0]), (String) args[1]);
             case "getOrCreatePortForListener" ->
-                Run.current().port((Integer) args[0], (String) args[1]);
+                Run.current().cluster.port((Integer) args[0], (String) args[1]);
             default -> new View(Node.of(self), "server", null).answer(method, args);
         };
-    }
-
-    /** After an intended difference the test cannot pass, but it makes its other checks. */
-    static Object onNotEqual(Object expected, Object actual, Object message) {
-        AssertionError failure =
-            assertionFailure().message(message).expected(expected).actual(actual).build();
-        String a = String.valueOf(expected), b = String.valueOf(actual);
-        boolean readsLess = Tiered.readsLess(String.valueOf(message));
-        if (!readsLess && (a.equals(b) || !withoutIntended(a).equals(withoutIntended(b)))) {
-            throw failure;
-        }
-        Run.current().tolerated = failure;
-        return null;
-    }
-
-    static String withoutIntended(String response) {
-        return response.replaceAll("rrorMessage=(null|'.*?'(?=[,)]))", "")
-            .replace("heartbeatIntervalMs=500,", "heartbeatIntervalMs=5000,");
     }
 
     /** Every cluster makes keys, which takes longer than most tests. */

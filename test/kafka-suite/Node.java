@@ -16,6 +16,7 @@ class Node {
     static final int START_MS = 40_000, STOP_S = 45, BY_SIGNAL = 128, SIGTERM = 15;
 
     final Run run = Run.current();
+    final Cluster cluster = run.cluster;
     final Probe probe = new Probe(this);
     final List<Relay> relays = new ArrayList<>();
     final Map<String, Long> segmentSizes = new TreeMap<>(); // when the process last ended
@@ -25,6 +26,7 @@ class Node {
     ControllerServer controller;
     Store store;
     volatile Process process;
+    volatile boolean hasHadQuotas;
     File file, log;
 
     Node(SharedServer shared) {
@@ -32,6 +34,7 @@ class Node {
         id = shared.nodeId();
         settings = new Settings(this);
         run.nodes.add(this);
+        cluster.nodes.add(this);
     }
 
     static Node of(Object server) {
@@ -106,6 +109,7 @@ class Node {
         while (runs() && System.currentTimeMillis() < end) {
             Thread.sleep(25);
             if (serves()) {
+                Plugins.onStarted(this);
                 return;
             }
         }

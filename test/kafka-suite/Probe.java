@@ -12,8 +12,6 @@ import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.message.MetadataResponseData.*;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.requests.*;
-import org.apache.kafka.metadata.BrokerRegistration;
-import org.apache.kafka.storage.internals.log.EpochEntry;
 
 /** Finds out the state of a node from outside: with Kafka's protocol, and in its files. */
 record Probe(Node node) {
@@ -38,7 +36,7 @@ record Probe(Node node) {
     @SuppressWarnings("unchecked")
     <T> T ask(AbstractRequest request) throws IOException {
         boolean canAnswer = node.settings.isBroker() && node.runs();
-        Settings to = (canAnswer ? node : node.run.anyBroker().orElse(node)).settings;
+        Settings to = (canAnswer ? node : node.cluster.anyBroker().orElse(node)).settings;
         if (!to.isBroker()) {
             throw node.run.needs("a controller's state, with no broker");
         }
@@ -57,17 +55,6 @@ record Probe(Node node) {
 
     boolean isAlive(int broker) throws IOException {
         return metadata().brokers().find(broker) != null;
-    }
-
-    Map<Integer, BrokerRegistration> registrations() throws IOException {
-        DescribeClusterResponseData found = ask(new DescribeClusterRequest.Builder(
-            new DescribeClusterRequestData().setIncludeFencedBrokers(true)).build());
-        Map<Integer, BrokerRegistration> all = new HashMap<>();
-        for (var b : found.brokers()) {
-            var registration = new BrokerRegistration.Builder().setId(b.brokerId());
-            all.put(b.brokerId(), registration.setFenced(b.isFenced()).build());
-        }
-        return all;
     }
 
     Map<String, Uuid> topicIds() throws IOException {
@@ -102,7 +89,8 @@ record Probe(Node node) {
         return feature == null ? 0 : feature.maxVersionLevel();
     }
 
-    EpochEntry start(TopicPartition of) throws IOException {
+    ListOffsetsResponseData.ListOffsetsPartitionResponse start(TopicPartition of)
+        throws IOException {
         var partition = new ListOffsetsRequestData.ListOffsetsPartition()
             .setPartitionIndex(of.partition()).setTimestamp(ListOffsetsRequest.EARLIEST_TIMESTAMP);
         var topic = new ListOffsetsRequestData.ListOffsetsTopic()
@@ -110,8 +98,7 @@ record Probe(Node node) {
         int anyReplica = ListOffsetsRequest.DEBUGGING_REPLICA_ID;
         var request = ListOffsetsRequest.Builder.forReplica((short) 5, anyReplica);
         ListOffsetsResponseData found = ask(request.setTargetTimes(List.of(topic)).build());
-        var first = found.topics().get(0).partitions().get(0);
-        return new EpochEntry(first.leaderEpoch(), first.offset());
+        return found.topics().get(0).partitions().get(0);
     }
 
     Properties configs(ConfigResource.Type type, String name, boolean onlyDynamic)
@@ -131,19 +118,26 @@ record Probe(Node node) {
         return values;
     }
 
-    /** The stored quota that fits a client. Which of several counts cannot be seen from outside. */
-    Optional<Double> quota(String key, Map<String, String> client) throws IOException {
+    List<DescribeClientQuotasResponseData.EntryData> quotas() throws IOException {
         DescribeClientQuotasResponseData all =
             ask(new DescribeClientQuotasRequest.Builder(ClientQuotaFilter.all()).build());
-        List<Double> fitting = all.entries().stream()
+        return all.entries();
+    }
+
+    /** The stored quota that fits a client best. Tests wait for it, and then check its effect. */
+    Optional<Double> quota(String key, Map<String, String> client) throws IOException {
+        return quotas().stream()
             .filter(entry -> entry.entity().stream().allMatch(
                 e -> e.entityName() == null || e.entityName().equals(client.get(e.entityType()))))
+            .sorted(Comparator.comparing(Probe::closeness).reversed())
             .flatMap(entry -> entry.values().stream()).filter(v -> v.key().equals(key))
-            .map(v -> v.value()).toList();
-        if (fitting.size() > 1) {
-            throw node.run.needs("the choice among quotas");
-        }
-        return fitting.stream().findFirst();
+            .map(v -> v.value()).findFirst();
+    }
+
+    /** A name counts more than a default, and the user more than the client id. */
+    static int closeness(DescribeClientQuotasResponseData.EntryData entry) {
+        return entry.entity().stream().mapToInt(
+            e -> (e.entityName() == null ? 1 : 2) * (e.entityType().equals("user") ? 3 : 1)).sum();
     }
 
     boolean isOnline(String directory) throws IOException {
@@ -163,11 +157,16 @@ record Probe(Node node) {
             .findFirst();
     }
 
+    /** The base offsets of the segments on the node's disk. */
+    LongSummaryStatistics segments(TopicPartition of) {
+        return Arrays.stream(folder(of).orElseThrow().list()).filter(f -> f.endsWith(".log"))
+            .mapToLong(f -> Long.parseLong(f.replace(".log", ""))).summaryStatistics();
+    }
+
     long endOffset(TopicPartition of) throws IOException {
         final int length = 8, body = 12, lastDelta = 23; // Positions in a batch.
-        File last = Collections.max(
-            List.of(folder(of).orElseThrow().listFiles((dir, file) -> file.endsWith(".log"))));
-        long end = Long.parseLong(last.getName().replace(".log", ""));
+        long end = segments(of).getMax();
+        File last = new File(folder(of).orElseThrow(), "%020d.log".formatted(end));
         ByteBuffer bytes = ByteBuffer.wrap(Files.readAllBytes(last.toPath()));
         for (int at = 0; at + lastDelta + 4 <= bytes.limit() && bytes.getInt(at + length) > 0;
              at += body + bytes.getInt(at + length)) {

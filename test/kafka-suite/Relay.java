@@ -13,7 +13,7 @@ import org.apache.kafka.common.utils.Utils;
  */
 class Relay {
     static final List<String> USERS = List.of("ANONYMOUS", "broker", "client", "server",
-        "ThrottledPrincipal", "UnboundedPrincipal");
+        "Unauthorized", "ThrottledPrincipal", "UnboundedPrincipal");
 
     final ServerSocket server;
 

@@ -1,30 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 package suite;
 
-import static org.apache.kafka.test.TestUtils.waitForCondition;
-
 import java.util.*;
 import java.util.concurrent.*;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.server.log.remote.storage.RemoteLogSegmentMetadata;
 
-/** What belongs to one variant of a test: its nodes, their ports, and what has gone wrong. */
+/**
+ * What belongs to one variant of a test: its nodes, and what has gone wrong. The tests of a class
+ * that runs as a whole share one.
+ */
 class Run {
     static final InheritableThreadLocal<Run> CURRENT = new InheritableThreadLocal<>();
-    // The JVM has a network of its own, and the kernel's ephemeral ports lie above these.
-    static final int FIRST_PORT = 12000, PORTS = 20000;
-    static final AtomicInteger portsTaken = new AtomicInteger();
 
-    final String test;
-    final long began = System.currentTimeMillis();
     final Thread thread = Thread.currentThread();
     final List<Node> nodes = new CopyOnWriteArrayList<>();
-    final Map<String, Integer> ports = new ConcurrentHashMap<>();
     // The bucket, and the segments in it by the names of their objects. `objects` is the lock.
     final SortedMap<String, byte[]> objects = new TreeMap<>();
     final Map<String, RemoteLogSegmentMetadata> segments = new HashMap<>();
-    volatile String internal, refused, died;
+    volatile Cluster cluster = new Cluster(); // New nodes join this one.
+    volatile String test, internal, refused, died;
     volatile Throwable tolerated;
+    volatile long began;
 
     Run(String test) {
         this.test = test;
@@ -34,35 +30,22 @@ class Run {
         return CURRENT.get();
     }
 
-    int port(int node, String listener) {
-        return ports.computeIfAbsent(node + listener.toUpperCase(),
-                                     key -> FIRST_PORT + portsTaken.getAndIncrement() % PORTS);
-    }
-
-    List<Node> runningBrokers() {
-        return nodes.stream().filter(n -> n.settings.isBroker() && n.runs()).toList();
-    }
-
-    Optional<Node> anyBroker() {
-        return runningBrokers().stream().findFirst();
-    }
-
-    /** Kafka waits until its controller knows all brokers. Here any broker can have that role. */
-    void awaitBrokers() throws InterruptedException {
-        for (Node asked : runningBrokers()) {
-            for (Node other : runningBrokers()) {
-                waitForCondition(() -> asked.probe.isAlive(other.id),
-                                 "broker " + asked.id + " does not know broker " + other.id);
-            }
-        }
-    }
-
     /** The error for a test that asks what only a server in Java could tell. */
     Error needs(String what) {
         if (internal == null) {
             internal = what;
         }
         return new Error("needs Kafka's internals: " + what);
+    }
+
+    /** Lets the test go on. It can no longer pass, and exceptions.txt must list it. */
+    void tolerate(String difference) {
+        tolerated = new AssertionError(difference);
+    }
+
+    void forgetFaults() {
+        internal = refused = died = null;
+        tolerated = null;
     }
 
     void end() {

@@ -60,10 +60,7 @@ class Settings extends Properties {
     }
 
     void adapt() throws Exception {
-        // The tests of credentials have Java classes that allow everything.
-        if (text(BUILDER).endsWith("ReturningAuthorized")) {
-            keySet().removeAll(Set.of(BUILDER, AUTHORIZER));
-        }
+        Plugins.replace(this);
         adaptListeners();
         if (node.controller != null) {
             node.controller.socketServerFirstBoundPortFuture().complete(firstPort());
@@ -79,10 +76,14 @@ class Settings extends Properties {
         if (node.run.test.startsWith("DynamicBroker")) { // Otherwise no password is stored.
             put("password.encoder.secret", "a secret of the tests");
         }
+        if (toString().contains("OAUTHBEARER")) { // Kafka accepts these without a key.
+            put("sasl.oauthbearer.allow.unsigned", "true");
+        }
         if (isBroker() && text("remote.log.storage.system.enable").equals("true")) {
             adaptStore();
         }
         put("console.listener", "off");
+        put("metrics.listener", "http://127.0.0.1:" + node.cluster.port(node.id, Meters.LISTENER));
     }
 
     /** Puts a Store in the place of the test's classes for tiered storage. */
@@ -109,15 +110,16 @@ class Settings extends Properties {
             String name = listener.split(":")[0].toUpperCase();
             int port = Integer.parseInt(listener.replaceAll(".*:", ""));
             protocols.putIfAbsent(name, name);
-            listen(name, port == 0 ? node.run.port(node.id, name) : port,
+            listen(name, port == 0 ? node.cluster.port(node.id, name) : port,
                    !ofControllers.contains(name) && protocols.get(name).equals("PLAINTEXT"));
         }
         if (isBroker() && shimListener == null) {
             shimListener = SHIM;
             demandLogin(SHIM);
-            listen(SHIM, node.run.port(node.id, SHIM), false);
+            listen(SHIM, node.cluster.port(node.id, SHIM), false);
         }
-        if (!node.relays.isEmpty()) {
+        // ClientOAuthIntegrationTest gives its brokers no token with which they could log in.
+        if (!node.relays.isEmpty() || isBroker() && node.run.test.startsWith("ClientOAuth")) {
             remove("security.inter.broker.protocol");
             put("inter.broker.listener.name", SHIM);
             put("sasl.mechanism.inter.broker.protocol", "PLAIN");
@@ -136,7 +138,7 @@ class Settings extends Properties {
         String builder = getProperty(prefix(name) + BUILDER, text(BUILDER));
         int bound = port;
         if (isPlainForClients && !builder.isEmpty()) {
-            bound = node.run.port(node.id, name + " behind a relay");
+            bound = node.cluster.port(node.id, name + " behind a relay");
             node.relays.add(new Relay(name, builder, port, bound));
             demandLogin(name);
         } else if (isPlainForClients && shimListener == null && !hasAuthorizer()) {

@@ -5,7 +5,6 @@ import java.util.*;
 import java.util.regex.*;
 import net.bytebuddy.asm.Advice;
 import org.apache.kafka.server.log.remote.storage.RemoteLogSegmentMetadata;
-import org.apache.kafka.storage.internals.log.EpochEntry;
 
 /**
  * The scenarios of tiered storage also check how Kafka does its work. These methods let a scenario
@@ -20,28 +19,20 @@ public class Tiered {
     static final long FAR_MS = 60_000;
 
     /** The tests end a segment by a full index, but the indexes of reeve-broker have no limit. */
-    public static class RollBySize {
+    public static class EndSegments {
         @Advice.OnMethodExit
         static void exit(@Advice.Argument(1) int batches, @Advice.Return Map<String, String> keys) {
-            final int smallestBatch = 72;
+            endSegments(batches, keys);
+        }
+    }
+
+    public static void endSegments(int batches, Map<String, String> keys) {
+        final int smallestBatch = 72;
+        if (Run.current().test.startsWith("Transactions")) { // Their batches can be larger.
+            keys.put("segment.ms", "1");
+        } else {
             keys.put("internal.segment.bytes", String.valueOf(smallestBatch * (batches + 1) - 1));
         }
-    }
-
-    public static class ExpectOurEpoch {
-        @Advice.OnMethodEnter
-        static void enter(@Advice.Argument(value = 2, readOnly = false) EpochEntry expected) {
-            expected = afterReassignment(expected);
-        }
-    }
-
-    /** ListOffsetsTest reorders the replicas before its election, and that takes an epoch here. */
-    public static EpochEntry afterReassignment(EpochEntry kafkas) {
-        if (Main.KAFKA || kafkas.epoch() < 1) {
-            return kafkas;
-        }
-        Run.current().tolerated = new AssertionError("the reassignment has begun an epoch");
-        return new EpochEntry(kafkas.epoch() + 1, kafkas.startOffset());
     }
 
     /** Whether a check has failed because the broker has read its store less often than Kafka. */
@@ -55,7 +46,7 @@ public class Tiered {
         boolean hides = run.test.startsWith("DeleteSegmentsTest#")
                         && segment.maxTimestampMs() > System.currentTimeMillis() + FAR_MS;
         if (hides) {
-            run.tolerated = new AssertionError("a record from the future was copied");
+            run.tolerate("a record from the future was copied");
         }
         return hides;
     }
@@ -69,7 +60,7 @@ public class Tiered {
         Store leaders = run.nodes.stream().filter(n -> n.id == segment.brokerId()).findFirst()
             .orElseThrow().store;
         if (leaders != actual) {
-            run.tolerated = new AssertionError("another broker than the leader has deleted");
+            run.tolerate("another broker than the leader has deleted");
         }
         return leaders;
     }

@@ -7,6 +7,7 @@ import static org.mockito.Mockito.*;
 
 import java.io.IOException;
 import java.lang.reflect.*;
+import java.net.InetAddress;
 import java.time.Duration;
 import java.util.*;
 import kafka.server.KafkaConfig;
@@ -19,11 +20,11 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.controller.ResultOrError;
-import org.apache.kafka.coordinator.group.GroupConfig;
 import org.apache.kafka.metadata.*;
 import org.apache.kafka.raft.*;
 import org.apache.kafka.server.authorizer.*;
 import org.apache.kafka.server.common.KRaftVersion;
+import org.apache.kafka.storage.internals.log.EpochEntry;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.mockito.MockMakers;
 import org.mockito.stubbing.Answer;
@@ -38,10 +39,11 @@ record View(Node node, String name, TopicPartition partition) {
         "logManager", "groupCoordinator", "transactionCoordinator", "controller", "loader",
         "raftManager", "dataPlaneRequestProcessor", "raftLog", "client", "logDirFailureChannel",
         "quotaManagers", "quotas", "currentImage", "cluster", "remoteLogManagerOpt",
-        "leaderEpochCache");
+        "leaderEpochCache", "connectionQuotas");
     static final Map<String, String> QUOTA_KEYS = Map.of(
         "produce", "producer_byte_rate",
         "fetch", "consumer_byte_rate",
+        "request", "request_percentage",
         "controllerMutation", "controller_mutation_rate",
         "leader", "leader.replication.throttled.rate",
         "follower", "follower.replication.throttled.rate",
@@ -53,6 +55,10 @@ record View(Node node, String name, TopicPartition partition) {
                               .mockMaker(isFinal ? MockMakers.INLINE : MockMakers.SUBCLASS));
     }
 
+    Object as(Class<?> type) {
+        return standIn(type, call -> answer(call.getMethod(), call.getArguments()));
+    }
+
     /** Gives the value of a call the type that the method returns. */
     Object answer(Method method, Object[] args) throws Exception {
         Object value = value(method.getName(), args);
@@ -61,8 +67,7 @@ record View(Node node, String name, TopicPartition partition) {
             value = optional.orElse(null);
         }
         if (value instanceof View view) {
-            value = standIn(view.name.equals("authorizer") ? Authorizer.class : unwrapped(method),
-                            call -> view.answer(call.getMethod(), call.getArguments()));
+            value = view.as(view.name.equals("authorizer") ? Authorizer.class : unwrapped(method));
         }
         if (type.getName().startsWith("scala.collection") && value instanceof Collection<?> c) {
             var items = CollectionConverters.asScala(c);
@@ -101,10 +106,11 @@ record View(Node node, String name, TopicPartition partition) {
         return switch (name) {
             case "server", "socketServer", "dataPlaneRequestProcessor", "remoteLogManagerOpt" ->
                 ofServer(called, args);
-            case "controller", "loader", "raftLog", "client" -> ofController(called);
+            case "controller", "loader", "raftLog", "client" -> ofController(called, args);
             case "metadataCache", "cluster" -> ofMetadata(called, args);
             case "replicaManager", "logManager", "logDirFailureChannel" -> ofReplicas(called, args);
-            case "partition", "log", "leaderEpochCache" -> ofPartition(called);
+            case "partition", "log", "leaderEpochCache" -> ofPartition(called, args);
+            case "connectionQuotas" -> ofConnections(called, args);
             case "groupCoordinator" -> ofGroups(called, args);
             case "authorizerPlugin", "authorizer" -> ofAuthorizer(called, args);
             default -> ofQuotas(called, args);
@@ -125,15 +131,22 @@ record View(Node node, String name, TopicPartition partition) {
             case "isShutdown" -> !node.runs();
             case "brokerState" -> node.runs() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING;
             case "brokerId" -> node.id;
-            case "boundPort" ->
-                node.settings.ports.get(((ListenerName) args[0]).value().toUpperCase());
+            case "boundPort" -> boundPort(((ListenerName) args[0]).value().toUpperCase());
             case "config" -> config();
+            case "metrics" -> Meters.ofServer(node);
+            case "connectionCount" -> Meters.connections(node);
             case "storageManager" -> node.store.watched;
             case "authorizerPlugin" -> node.settings.hasAuthorizer() ? part(called) : null;
             case "isConsumerGroupProtocolEnabled" -> node.probe.featureLevel("group.version") > 0
                 && config().getList("group.coordinator.rebalance.protocols").contains("consumer");
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
+    }
+
+    /** A test for ZooKeeper mode expects the listener of the brokers at the controller, too. */
+    Integer boundPort(String listener) {
+        boolean isOwn = node.settings.isBroker() || node.settings.ports.containsKey(listener);
+        return (isOwn ? node : node.cluster.anyBroker().orElse(node)).settings.ports.get(listener);
     }
 
     /** The tests of changes at run time wait until a broker's own settings show a change. */
@@ -149,7 +162,7 @@ record View(Node node, String name, TopicPartition partition) {
         return config;
     }
 
-    Object ofController(String called) throws Exception {
+    Object ofController(String called, Object[] args) throws Exception {
         return switch (called) {
             // The harnesses compare offsets of the metadata log to wait for all brokers. There is
             // no such log. If this pause is too short, a test fails; it cannot make one pass.
@@ -159,11 +172,11 @@ record View(Node node, String name, TopicPartition partition) {
             }
             case "lastAppliedOffset" -> 1L;
             case "waitForReadyBrokers" -> {
-                node.run.awaitBrokers();
+                node.cluster.awaitBrokers();
                 yield completedFuture(null);
             }
             case "isActive" ->
-                node.run.nodes.stream().filter(n -> n.controller != null).count() == 1
+                node.cluster.nodes.stream().filter(n -> n.controller != null).count() == 1
                 || node.id == node.probe.quorum().leaderId();
             case "leaderAndEpoch" -> {
                 var quorum = node.probe.quorum();
@@ -177,15 +190,14 @@ record View(Node node, String name, TopicPartition partition) {
                 node.probe.topicIds().forEach((t, id) -> found.put(t, ResultOrError.of(id)));
                 yield completedFuture(found);
             }
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
-    Object ofMetadata(String called, Object[] args) throws IOException {
+    Object ofMetadata(String called, Object[] args) throws Exception {
         Probe probe = node.probe;
         return switch (called) {
             case "hasAliveBroker" -> probe.isAlive((Integer) args[0]);
-            case "brokers" -> probe.registrations();
             case "isBrokerFenced" -> !probe.isAlive((Integer) args[0]);
             case "getAliveBrokerNodes" ->
                 probe.metadata().brokers().stream().map(b -> address(b.nodeId(), args[0])).toList();
@@ -202,9 +214,7 @@ record View(Node node, String name, TopicPartition partition) {
                 .filter(t -> ((Set<?>) args[0]).contains(t.name())).toList();
             case "getPartitionLeaderEndpoint" ->
                 probe.leader(partitionOf(args)).map(id -> address(id, args[2]));
-            case "getLeaderAndIsr" -> probe.state(partitionOf(args)).map(p -> new LeaderAndIsr(
-                p.leaderId(), p.leaderEpoch(), p.isrNodes(), LeaderRecoveryState.RECOVERED, 0));
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
@@ -213,7 +223,7 @@ record View(Node node, String name, TopicPartition partition) {
     }
 
     org.apache.kafka.common.Node address(int broker, Object listener) {
-        int port = node.run.port(broker, ((ListenerName) listener).value());
+        int port = node.cluster.port(broker, ((ListenerName) listener).value());
         return new org.apache.kafka.common.Node(broker, "localhost", port);
     }
 
@@ -234,7 +244,7 @@ record View(Node node, String name, TopicPartition partition) {
                 node.probe.causeWrites();
                 yield null;
             }
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
@@ -242,7 +252,7 @@ record View(Node node, String name, TopicPartition partition) {
         return node.probe.folder(of).map(folder -> new View(node, kind, of));
     }
 
-    Object ofPartition(String called) throws IOException {
+    Object ofPartition(String called, Object[] args) throws Exception {
         Probe probe = node.probe;
         return switch (called) {
             case "log", "localLogOrException" -> part("log");
@@ -254,12 +264,14 @@ record View(Node node, String name, TopicPartition partition) {
             case "inSyncReplicaIds" -> probe.state(partition).map(p -> Set.copyOf(p.isrNodes()));
             case "dir" -> probe.folder(partition);
             case "parentDir" -> probe.folder(partition).map(folder -> folder.getParent());
-            case "logStartOffset" -> probe.start(partition).startOffset();
-            case "earliestEntry" -> probe.start(partition);
+            case "logStartOffset" -> probe.start(partition).offset();
+            case "localLogStartOffset" -> probe.segments(partition).getMin();
+            case "earliestEntry" -> Optional.of(probe.start(partition))
+                .map(first -> new EpochEntry(first.leaderEpoch(), first.offset()));
             case "logEndOffset" -> probe.endOffset(partition);
             case "config" -> new LogConfig(probe.configs(TOPIC, partition.topic(), false),
                 probe.configs(TOPIC, partition.topic(), true).stringPropertyNames());
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
@@ -267,7 +279,7 @@ record View(Node node, String name, TopicPartition partition) {
         return node.probe.leader(partition).equals(Optional.of(node.id));
     }
 
-    Object ofGroups(String called, Object[] args) throws IOException {
+    Object ofGroups(String called, Object[] args) throws Exception {
         return switch (called) {
             case "groupMetadataTopicConfigs" -> { // A test creates the topic with these.
                 Properties compacted = new Properties();
@@ -276,13 +288,11 @@ record View(Node node, String name, TopicPartition partition) {
             }
             case "partitionFor" ->
                 Math.abs(args[0].hashCode()) % config().getInt("offsets.topic.num.partitions");
-            case "groupConfig" -> Optional.of(node.probe.configs(GROUP, (String) args[0], true))
-                .filter(values -> !values.isEmpty()).map(GroupConfig::new);
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
-    Object ofQuotas(String called, Object[] args) throws IOException {
+    Object ofQuotas(String called, Object[] args) throws Exception {
         String key = QUOTA_KEYS.get(name);
         return switch (called) {
             case "quota" -> {
@@ -290,14 +300,33 @@ record View(Node node, String name, TopicPartition partition) {
                 var client = Map.of("user", user, "client-id", (String) args[1]);
                 yield Quota.upperBound(node.probe.quota(key, client).orElse(1.0 * Long.MAX_VALUE));
             }
+            // A test only locks a sensor while it reads a meter.
+            case "getOrCreateQuotaSensors", "quotaSensor", "throttleTimeSensor", "exemptSensor" ->
+                part("sensor");
             case "upperBound" -> Long.parseLong(node.probe.configs(BROKER, "" + node.id, true)
                 .getProperty(key, "" + Long.MAX_VALUE));
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
+        };
+    }
+
+    /** Tests wait for these limits, and then check their effect. */
+    Object ofConnections(String called, Object[] args) throws Exception {
+        return switch (called) {
+            case "connectionRateForIp" -> node.probe
+                .quota("connection_creation_rate",
+                       Map.of("ip", ((InetAddress) args[0]).getHostAddress()))
+                .map(Double::intValue).orElse(Integer.MAX_VALUE);
+            case "maxConnectionsPerIpForIp" -> config().getInt("max.connections.per.ip");
+            case "maxConnectionsPerIpOverrideForIp" ->
+                Optional.of(config().getString("max.connections.per.ip.overrides"))
+                    .filter(one -> one.contains(":")).map(one -> one.split(":")[1])
+                    .map(Integer::valueOf);
+            default -> Release.value(this, called, args);
         };
     }
 
     @SuppressWarnings("unchecked")
-    Object ofAuthorizer(String called, Object[] args) throws IOException {
+    Object ofAuthorizer(String called, Object[] args) throws Exception {
         return switch (called) {
             case "get" -> part("authorizer");
             case "acls" -> {
@@ -307,7 +336,7 @@ record View(Node node, String name, TopicPartition partition) {
             }
             case "createAcls" -> createAcls((List<AclBinding>) args[1]);
             case "deleteAcls" -> deleteAcls((List<AclBindingFilter>) args[1]);
-            default -> throw unknown(called);
+            default -> Release.value(this, called, args);
         };
     }
 
