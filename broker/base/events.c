@@ -83,9 +83,20 @@ static void write_text(const struct logger *lg, const struct kevent *e)
         buf_put_u8(&head, ' ');
         put_quoted(&head, e->principal);
     }
-    log_fmt(&(struct logger){.write = lg->write, .ctx = lg->ctx, .level = LOG_DEBUG},
-            rows[e->kind].level, "[%.*s] %.*s", SLICE_ARG(buf_slice(&head)), SLICE_ARG(e->text));
+    struct logger unfiltered = {.write = lg->write, .ctx = lg->ctx, .level = LOG_DEBUG};
+    log_fmt(&unfiltered, rows[e->kind].level, "[%.*s] %.*s", SLICE_ARG(buf_slice(&head)),
+            SLICE_ARG(e->text));
     buf_fini(&head);
+}
+
+// For loggers.def.
+static const char *source_of(enum kevent_kind kind)
+{
+    static const char *const sources[KEVENT_CATEGORIES] = {
+        [KEVENT_CHANGE] = "events/change",   [KEVENT_CLUSTER] = "events/cluster",
+        [KEVENT_STORAGE] = "events/storage", [KEVENT_HEALING] = "events/healing",
+        [KEVENT_PROBLEM] = "events/problem", [KEVENT_ACCESS] = "events/access"};
+    return sources[rows[kind].category];
 }
 
 // The loggers for access decide by their own level.
@@ -93,7 +104,7 @@ void kevent_log(const struct logger *lg, const struct kevent *e)
 {
     bool is_forced = rows[e->kind].category == KEVENT_CHANGE || e->kind == KEVENT_access_allowed ||
                      e->kind == KEVENT_access_denied;
-    if (!is_forced && rows[e->kind].level > __atomic_load_n(&lg->level, __ATOMIC_RELAXED)) {
+    if (!is_forced && !log_is_on(lg, source_of(e->kind), rows[e->kind].level)) {
         return;
     }
     if (lg->write_fields) {
@@ -140,6 +151,7 @@ void kevent_report_some(struct kloop *loop, uint64_t subject, struct kevent e, c
     va_end(ap);
     if (k) {
         k->level = rows[e.kind].level;
+        k->source = source_of(e.kind);
         snprintf(k->text, sizeof(k->text), "%.*s", LOG_RATE_TEXT - 1, text);
     }
     kevent_report(loop, e, "%s", text);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "broker/base/log_levels.h"
 #include "broker/cluster/format/adopt.h"
 #include "broker/cluster/takeover/takeover.h"
 #include "broker/cluster/zk/source.h"
@@ -240,6 +241,12 @@ static enum err make_private_dir(struct env *env, const char *what, const char *
     return e;
 }
 
+void embedded_share_log_levels(struct env *env)
+{
+    static struct klog_levels levels;
+    klog_levels_attach(&levels, &env->log);
+}
+
 static enum err begin(struct embedded **to)
 {
     struct embedded *e = *to = mem_zalloc(sizeof(*e));
@@ -249,7 +256,11 @@ static enum err begin(struct embedded **to)
     pthread_cond_init(&e->has_news, &monotonic);
     pthread_condattr_destroy(&monotonic);
     pthread_mutex_init(&e->mutex, NULL);
-    return env_uv_new(LOG_WARN, &e->env);
+    enum err err = env_uv_new(LOG_WARN, &e->env);
+    if (err == ERR_OK) {
+        embedded_share_log_levels(e->env);
+    }
+    return err;
 }
 
 // `err` is the result so far.

@@ -14,6 +14,9 @@
 struct embedded;
 struct reeve;
 
+// Gives an env the log levels of this process, which the service has, too.
+void embedded_share_log_levels(struct env *env);
+
 // Starts a standalone server with its data in `dir`. All log the reason of a failure.
 must_check enum err embedded_start(const char *dir, struct embedded **e);
 must_check enum err embedded_start_quorum(const struct kquorum_options *o, struct embedded **e);

@@ -277,6 +277,7 @@ static int serve(const struct options *o, const struct buf *warnings)
     if (env_uv_new(LOG_INFO, &p.env)) {
         return 1;
     }
+    embedded_share_log_levels(p.env);
     log_lines(&p.env->log, buf_slice(warnings));
     const struct ksettings *s = &o->settings;
     options_find_host_name(s, p.host_name, sizeof(p.host_name));

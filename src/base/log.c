@@ -26,9 +26,15 @@ static void clean(char *line)
     *line = 0;
 }
 
-void log_fmt(const struct logger *lg, enum log_level level, const char *fmt, ...)
+bool log_is_on(const struct logger *lg, const char *source, enum log_level level)
 {
-    if (!lg || !lg->write || level > __atomic_load_n(&lg->level, __ATOMIC_RELAXED)) {
+    return lg && lg->write && level <= (lg->level_of ? lg->level_of(lg, source) : lg->level);
+}
+
+void log_from(const struct logger *lg, const char *source, enum log_level level, const char *fmt,
+              ...)
+{
+    if (!log_is_on(lg, source, level)) {
         return;
     }
     char line[LINE_MAX_BYTES];

@@ -25,7 +25,7 @@ struct log_kind *log_rate_take(struct log_rate *r, uint64_t key, uint32_t most)
 {
     struct log_kind *k = place_of(r, key);
     if (!k->said) {
-        *k = (struct log_kind){.key = key, .since = r->now};
+        *k = (struct log_kind){.key = key, .since = r->now, .source = __FILE__};
     }
     if (k->said >= most) {
         k->left_out++;
@@ -45,16 +45,17 @@ void log_rate_tick(const struct logger *lg)
         }
         k->said = 0;
         if (k->left_out) {
-            log_fmt(lg, k->level, "%" PRIu64 " more lines like this one in the last %d s: %s",
-                    k->left_out, LOG_RATE_MS / 1000, k->text);
+            log_from(lg, k->source, k->level,
+                     "%" PRIu64 " more lines like this one in the last %d s: %s", k->left_out,
+                     LOG_RATE_MS / 1000, k->text);
         }
     }
 }
 
-void log_some(const struct logger *lg, enum log_level level, uint32_t most, uint64_t subject,
-              const char *fmt, ...)
+void log_some_from(const struct logger *lg, const char *source, enum log_level level, uint32_t most,
+                   uint64_t subject, const char *fmt, ...)
 {
-    if (!lg || !lg->write || level > __atomic_load_n(&lg->level, __ATOMIC_RELAXED)) {
+    if (!log_is_on(lg, source, level)) {
         return;
     }
     log_rate_tick(lg);
@@ -73,7 +74,8 @@ void log_some(const struct logger *lg, enum log_level level, uint32_t most, uint
     va_end(ap);
     if (k) {
         k->level = level;
+        k->source = source;
         snprintf(k->text, sizeof(k->text), "%.*s", LOG_RATE_TEXT - 1, line);
     }
-    log_fmt(lg, level, "%s", line);
+    log_from(lg, source, level, "%s", line);
 }

@@ -28,6 +28,7 @@ struct log_kind {
     uint32_t said;     // lines written; 0: this place is free
     uint64_t left_out;
     enum log_level level;
+    const char *source;       // of its lines
     char text[LOG_RATE_TEXT]; // the beginning of the last line written
 };
 

@@ -120,10 +120,11 @@ const char *kzk_result_text(const struct kzk *k, const struct reeve_result *r, c
     return kzk_is_inside(k) ? reeve_error_text(r->error) : reeve_result_text(r, text, size);
 }
 
-// The level of env's logger may change. Its limits on the rate belong to the loop.
-static void write_log(void *env, enum log_level level, const char *line)
+// The levels of env's logger may change. Its limits on the rate belong to the loop.
+static enum log_level level_of(const struct logger *lg, const char *source)
 {
-    log_fmt(&((struct env *)env)->log, level, "%s", line);
+    const struct logger *of_env = lg->levels;
+    return of_env->level_of ? of_env->level_of(of_env, source) : of_env->level;
 }
 
 static void on_log(void *ctx, enum reeve_log_level level, const char *line)
@@ -310,7 +311,10 @@ struct kzk *kzk_alloc(const struct kzk_options *o)
     struct kzk *k = mem_zalloc(sizeof(*k));
     *k = (struct kzk){
         .env = o->env,
-        .log = {.write = o->env->log.write ? write_log : NULL, .ctx = o->env, .level = LOG_DEBUG},
+        .log = {.write = o->env->log.write,
+                .ctx = o->env->log.ctx,
+                .level_of = level_of,
+                .levels = &o->env->log},
         .options = *o,
         .controller_id = -1,
         .generation_version = -1,

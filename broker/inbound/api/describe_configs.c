@@ -124,16 +124,6 @@ static struct kconfig_entry inherited_by_group(struct krequest *r, const struct 
     return e;
 }
 
-static bool is_wanted(const struct describe_configs_request_resource *q, const char *key)
-{
-    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
-        if (slice_eq_str(q->configuration_keys[i], key)) {
-            return true;
-        }
-    }
-    return q->configuration_keys_n <= 0;
-}
-
 static void describe_group(const struct khandlers *h, struct krequest *r,
                            const struct describe_configs_request_resource *q,
                            struct describe_configs_response_result *to)
@@ -149,7 +139,7 @@ static void describe_group(const struct khandlers *h, struct krequest *r,
     for (const struct kgroup_setting *k = kgroup_settings; k < kgroup_settings + kgroup_settings_n;
          k++) {
         struct slice own = kconfig_own(stored, slice_str(k->row.topic_key));
-        if (!is_wanted(q, k->row.topic_key) || (k->row.flags & KSETTING_UNLISTED && !own.p)) {
+        if (!kdescribe_wants(q, k->row.topic_key) || (k->row.flags & KSETTING_UNLISTED && !own.p)) {
             continue;
         }
         struct kconfig_entry e = inherited_by_group(r, k);
@@ -186,7 +176,7 @@ static void describe_subscription(const struct khandlers *h, struct krequest *r,
         if (own.p) {
             add_own_synonym(r, &e);
         }
-        if (is_wanted(q, k->key)) {
+        if (kdescribe_wants(q, k->key)) {
             put_entry(r, &e, to);
         }
     }
@@ -222,7 +212,7 @@ static void put_minimum(const struct khandlers *h, struct krequest *r,
 {
     static const char key[] = "min.insync.replicas";
     const struct kconfig_entries *all = kbroker_config_entries(h->meta);
-    if (is_wanted(q, key) && !knames_get(&all->of_cluster.by_key, slice_str(key))) {
+    if (kdescribe_wants(q, key) && !knames_get(&all->of_cluster.by_key, slice_str(key))) {
         struct kconfig_entry e =
             *(struct kconfig_entry *)knames_get(&all->of_broker.by_key, slice_str(key));
         e.value = e.synonyms[e.source == KCONFIG_ONE_BROKER].value;

@@ -8,14 +8,14 @@ static bool is_this_broker(const struct khandlers *h, struct slice name)
     return name.n && kbroker_config_path(h->meta, name).p;
 }
 
-// Returns n if the list does not have the word.
-static int find(const char *const *list, int n, struct slice word)
+// KLEVEL_UNSET: there is no such level.
+static enum klevel find_level(struct slice name)
 {
-    int i = 0;
-    while (i < n && !(word.n && slice_eq_str(word, list[i]))) {
-        i++;
+    enum klevel level = KLEVELS - 1;
+    while (level && !slice_eq_str(name, klevel_names[level])) {
+        level--;
     }
-    return i;
+    return level;
 }
 
 void kloggers_describe(const struct khandlers *h, struct krequest *r,
@@ -27,18 +27,15 @@ void kloggers_describe(const struct khandlers *h, struct krequest *r,
         to->error_message = SLICE_LIT("this is not the id of this broker");
         return;
     }
-    unsigned wanted = q->configuration_keys_n > 0 ? 0 : ~0U;
-    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
-        wanted |= 1U << find(klogger_names, KLOGGERS, q->configuration_keys[i]);
-    }
-    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, KLOGGERS);
-    for (enum klogger k = 0; k < KLOGGERS; k++) {
-        if (wanted >> k & 1) {
-            to->configs[to->configs_n++] = (struct describe_configs_response_config){
-                .name = slice_str(klogger_names[k]),
-                .value = slice_str(klevel_names[kloggers_get(&h->net->loggers, k)]),
-                .config_source = KCONFIG_LOGGER,
-                .documentation = SLICE_LIT("")};
+    struct kconfig all = kloggers_list(h->net, &r->mem);
+    to->configs = krequest_make(r, &kmsg_describe_configs_response_config, all.own_n);
+    for (const struct kcluster_setting *x = all.own; x < all.own + all.own_n; x++) {
+        if (kdescribe_wants(q, (const char *)x->key.p)) {
+            to->configs[to->configs_n++] =
+                (struct describe_configs_response_config){.name = x->key,
+                                                          .value = x->value,
+                                                          .config_source = KCONFIG_LOGGER,
+                                                          .documentation = SLICE_LIT("")};
         }
     }
 }
@@ -50,15 +47,25 @@ static void check_operation(struct kpending_item *i, const struct kconfig_change
     }
 }
 
+// The closest logger above one of Kafka's classes.
+static enum klogger ancestor_of(struct slice name)
+{
+    enum klogger found = KLOGGERS;
+    while (name.n && found == KLOGGERS) {
+        found = name.p[--name.n] == '.' ? klogger_find(name) : KLOGGERS;
+    }
+    return found == KLOGGERS ? KLOGGER_ROOT : found;
+}
+
 static void check(struct kpending_item *i, const struct kconfig_change *c)
 {
-    int logger = find(klogger_names, KLOGGERS, c->key);
+    enum klogger logger = klogger_find(c->key);
     bool sets = c->operation == KCONFIG_SET;
     if (logger == KLOGGERS) {
         kpending_refuse(i->of, i, KERR_INVALID_CONFIG,
-                        "the loggers of this broker are %s, %s and %s", klogger_names[KLOGGER_ROOT],
-                        klogger_names[KLOGGER_REQUESTS], klogger_names[KLOGGER_AUTHORIZER]);
-    } else if (sets && find(klevel_names, KLEVELS, c->value) == KLEVELS) {
+                        "Logger %.*s does not exist! The closest logger above it is %s",
+                        SLICE_ARG(kmsg_shorten(c->key)), klogger_name(ancestor_of(c->key), 0));
+    } else if (sets && !find_level(c->value)) {
         kpending_refuse(i->of, i, KERR_INVALID_CONFIG,
                         "a log level is FATAL, ERROR, WARN, INFO, DEBUG or TRACE");
     } else if (!sets && logger == KLOGGER_ROOT) {
@@ -79,9 +86,8 @@ void kloggers_alter(struct khandlers *h, struct kpending_item *i, const struct k
         check(i, &v[k]);
     }
     for (int32_t k = 0; k < n && !i->done && !validate_only; k++) {
-        int level = v[k].operation == KCONFIG_SET ? find(klevel_names, KLEVELS, v[k].value) : 0;
-        kloggers_set(h->net, (enum klogger)find(klogger_names, KLOGGERS, v[k].key),
-                     (enum klevel)level);
+        h->net->loggers.levels->own[klogger_find(v[k].key)] =
+            v[k].operation == KCONFIG_SET ? find_level(v[k].value) : KLEVEL_UNSET;
     }
     i->done = true;
 }

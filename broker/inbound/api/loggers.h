@@ -6,6 +6,17 @@
 
 #include "broker/inbound/api/handlers.h"
 
+static inline bool kdescribe_wants(const struct describe_configs_request_resource *q,
+                                   const char *key)
+{
+    for (int32_t i = 0; i < q->configuration_keys_n; i++) {
+        if (slice_eq_str(q->configuration_keys[i], key)) {
+            return true;
+        }
+    }
+    return q->configuration_keys_n <= 0;
+}
+
 void kloggers_describe(const struct khandlers *h, struct krequest *r,
                        const struct describe_configs_request_resource *q,
                        struct describe_configs_response_result *to);

@@ -54,7 +54,7 @@ static struct kevent event_of(const struct krequest *r, enum kevent_kind kind, i
 
 static enum klevel level_of(const struct knet *net)
 {
-    return kloggers_get(&net->loggers, KLOGGER_AUTHORIZER);
+    return klog_levels_get(net->loggers.levels, KLOGGER_AUTHORIZER);
 }
 
 void kaccess_log_denied(struct krequest *r, int8_t type, struct slice name, int8_t operation)
@@ -72,7 +72,7 @@ void kaccess_log_denied(struct krequest *r, int8_t type, struct slice name, int8
 
 bool kaccess_log_is_on(const struct knet *net)
 {
-    return *net->set->audit_topics || net->loggers.levels[KLOGGER_AUTHORIZER] >= KLEVEL_DEBUG;
+    return *net->set->audit_topics || net->loggers.levels->own[KLOGGER_AUTHORIZER] >= KLEVEL_DEBUG;
 }
 
 static bool is_listed(struct slice patterns, struct slice topic)

@@ -45,22 +45,11 @@ struct resource {
     bool differs;
 };
 
-static struct kconfig levels_of(struct krequest *r)
-{
-    struct kcluster_setting *v = arena_alloc(&r->mem, KLOGGERS * sizeof(*v));
-    for (enum klogger k = 0; k < KLOGGERS; k++) {
-        v[k] =
-            (struct kcluster_setting){slice_str(klogger_names[k]),
-                                      slice_str(klevel_names[kloggers_get(&r->net->loggers, k)])};
-    }
-    return (struct kconfig){v, KLOGGERS};
-}
-
 static struct kconfig stored_of(struct krequest *r, int8_t type, struct slice name)
 {
     const struct kmetadata *meta = kaudit_metadata(r);
     if (type == KCONFIG_OF_LOGGERS) {
-        return levels_of(r);
+        return kloggers_list(r->net, &r->mem);
     }
     if (type == KCONFIG_OF_GROUP) {
         return kgroup_config_stored(meta, name);

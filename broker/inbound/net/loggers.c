@@ -4,23 +4,35 @@
 #include "broker/inbound/net/authorize.h"
 #include "broker/inbound/net/net.h"
 
-const char *const klogger_names[KLOGGERS] = {"kafka.authorizer.logger", "kafka.request.logger",
-                                             "root"};
-const char *const klevel_names[KLEVELS] = {"", "FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"};
+void kloggers_init(struct knet *net)
+{
+    if (!net->env->log.levels) {
+        klog_levels_attach(&net->loggers.own, &net->env->log);
+    }
+    net->loggers.levels = net->env->log.levels;
+}
 
 void kloggers_fini(struct knet *net)
 {
     kaudits_flush(net);
     kaccess_log_fini(&net->loggers.access);
+    if (net->loggers.levels == &net->loggers.own) {
+        net->env->log.level_of = NULL;
+        net->env->log.levels = NULL;
+    }
 }
 
-enum klevel kloggers_get(const struct kloggers *all, enum klogger logger)
+struct kconfig kloggers_list(const struct knet *net, struct arena *a)
 {
-    enum klevel root = all->levels[KLOGGER_ROOT] ? all->levels[KLOGGER_ROOT] : KLEVEL_INFO;
-    if (logger == KLOGGER_AUTHORIZER && root > KLEVEL_INFO) {
-        root = KLEVEL_INFO; // as in Kafka's log4j2.yaml
+    struct kcluster_setting *v = arena_alloc(a, sizeof(*v) * KLOGGERS * KLOGGER_NAMES);
+    int32_t n = 0;
+    for (enum klogger k = 0; k < KLOGGERS; k++) {
+        struct slice level = slice_str(klevel_names[klog_levels_get(net->loggers.levels, k)]);
+        for (size_t i = 0; i < KLOGGER_NAMES && klogger_name(k, i); i++) {
+            v[n++] = (struct kcluster_setting){slice_str(klogger_name(k, i)), level};
+        }
     }
-    return all->levels[logger] ? all->levels[logger] : root;
+    return (struct kconfig){v, n};
 }
 
 // A logger that writes every line.
@@ -29,21 +41,9 @@ static struct logger unfiltered(const struct env *env)
     return (struct logger){.write = env->log.write, .ctx = env->log.ctx, .level = LOG_DEBUG};
 }
 
-void kloggers_set(struct knet *net, enum klogger logger, enum klevel level)
-{
-    static const enum log_level own[KLEVELS] = {
-        [KLEVEL_FATAL] = LOG_ERROR, [KLEVEL_ERROR] = LOG_ERROR, [KLEVEL_WARN] = LOG_WARN,
-        [KLEVEL_INFO] = LOG_INFO,   [KLEVEL_DEBUG] = LOG_DEBUG, [KLEVEL_TRACE] = LOG_DEBUG};
-    net->loggers.levels[logger] = level;
-    level = kloggers_get(&net->loggers, logger);
-    if (logger == KLOGGER_ROOT) {
-        __atomic_store_n(&net->env->log.level, own[level], __ATOMIC_RELAXED); // other threads log
-    }
-}
-
 void kloggers_on_done(const struct krequest *r)
 {
-    if (kloggers_get(&r->net->loggers, KLOGGER_REQUESTS) < KLEVEL_DEBUG || !r->conn) {
+    if (klog_levels_get(r->net->loggers.levels, KLOGGER_REQUESTS) < KLEVEL_DEBUG || !r->conn) {
         return;
     }
     struct logger log = unfiltered(r->net->env);

@@ -1,35 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct kloggers: the log levels that clients can change until the broker stops. `root` is that of
-// env's logger. `kafka.request.logger` writes a line for each request at DEBUG, and
-// `kafka.authorizer.logger` one for each denied operation at INFO and for each allowed one at
-// DEBUG. The struct also has the state of the other logs about requests.
+// struct kloggers: the state of the logs about requests. `kafka.request.logger` writes a line for
+// each request at DEBUG, and `kafka.authorizer.logger` one for each denied operation at INFO and
+// for each allowed one at DEBUG.
 #pragma once
 
+#include "broker/base/log_levels.h"
 #include "broker/inbound/net/access_log.h"
 #include "broker/inbound/net/audit.h"
-
-enum klogger { KLOGGER_AUTHORIZER, KLOGGER_REQUESTS, KLOGGER_ROOT, KLOGGERS };
-enum klevel {
-    KLEVEL_UNSET,
-    KLEVEL_FATAL,
-    KLEVEL_ERROR,
-    KLEVEL_WARN,
-    KLEVEL_INFO,
-    KLEVEL_DEBUG,
-    KLEVEL_TRACE,
-    KLEVELS
-};
-
-extern const char *const klogger_names[KLOGGERS], *const klevel_names[KLEVELS];
+#include "broker/metadata/topic_config.h"
 
 struct kloggers {
-    enum klevel levels[KLOGGERS];
+    struct klog_levels *levels; // those of env's logger
+    struct klog_levels own;     // for an env that shares none with others, as in a simulation
     struct kaudits audits;
     struct kaccess_log access;
 };
 
+void kloggers_init(struct knet *net);
 void kloggers_fini(struct knet *net);
-enum klevel kloggers_get(const struct kloggers *all, enum klogger logger); // never KLEVEL_UNSET
-void kloggers_set(struct knet *net, enum klogger logger, enum klevel level);
+struct kconfig kloggers_list(const struct knet *net, struct arena *a); // each name with its level
 void kloggers_on_done(const struct krequest *r);

@@ -39,6 +39,7 @@ static void on_idle_timer(void *owner)
 
 void knet_init(struct knet *net, const struct kroute *routes, size_t routes_n)
 {
+    kloggers_init(net);
     ktimer_init(&net->idle_timer, on_idle_timer, net);
     kloop_after(net->loop, &net->idle_timer, idle_check_ms(net));
     net->routes = routes;

@@ -79,6 +79,8 @@ void kquotas_on_entity(struct knet *net, const struct kentity *e, bool is_added)
 static void on_timer(void *owner)
 {
     struct kconn *c = owner;
+    log_debug(&c->net->env->log, "the connection of %s, port %u, is no longer throttled", c->ip,
+              c->peer.port);
     kconn_on_waited(c);
 }
 

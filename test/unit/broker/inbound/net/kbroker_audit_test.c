@@ -81,6 +81,8 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                                   "add_offsets_to_txn",
                                                   "end_txn",
                                                   "txn_offset_commit",
+                                                  "get_telemetry_subscriptions",
+                                                  "push_telemetry",
                                                   "share_fetch",
                                                   "share_acknowledge",
                                                   "share_group_heartbeat",
@@ -238,17 +240,17 @@ static void test_the_logger_of_the_authorizer(void **state)
     krig_topic(r, "u", 1);
     krig_tell_setting(r, "acls/literal/Topic/t", "User:*", "Allow Write *");
     uint32_t c = krig_connect(r);
-    kloggers_set(&r->b->net, KLOGGER_ROOT, KLEVEL_DEBUG);
+    r->b->net.loggers.levels->own[KLOGGER_ROOT] = KLEVEL_DEBUG;
     produce(r, c, "t", 1);
     produce(r, c, "u", 3 * LOG_MANY);
     assert_int_equal(count(r, "[access_allowed"), 0);
     assert_int_equal(count(r, "[access_denied"), LOG_MANY);
     buf_clear(&r->f->log);
-    kloggers_set(&r->b->net, KLOGGER_AUTHORIZER, KLEVEL_DEBUG);
+    r->b->net.loggers.levels->own[KLOGGER_AUTHORIZER] = KLEVEL_DEBUG;
     produce(r, c, "t", 3);
     produce(r, c, "u", 1);
     assert_int_equal(count(r, "[access_allowed"), 3);
-    kloggers_set(&r->b->net, KLOGGER_AUTHORIZER, KLEVEL_WARN);
+    r->b->net.loggers.levels->own[KLOGGER_AUTHORIZER] = KLEVEL_WARN;
     produce(r, c, "v", 1);
     assert_int_equal(count(r, "[access_denied"), 0);
     krig_free(&r);
