@@ -218,11 +218,28 @@ static int read_all_topics(struct kshell *k, struct subject *s)
     return code;
 }
 
+static int read_all_subscriptions(struct kshell *k, struct subject *s)
+{
+    int code;
+    int8_t type = KMANAGE_CONFIG_CLIENT_METRICS;
+    const struct list_config_resources_response *r =
+        kshell_call(k, kto_any(), KAPI_list_config_resources,
+                    &(struct list_config_resources_request){&type, 1}, &code);
+    s->kind = KMANAGE_CONFIG_CLIENT_METRICS;
+    s->n = r ? r->config_resources_n : 0;
+    s->names = arena_zalloc(&k->mem, (size_t)(s->n + 1) * sizeof(*s->names));
+    for (int32_t i = 0; i < s->n; i++) {
+        s->names[i] = r->config_resources[i].resource_name;
+    }
+    return code;
+}
+
 static int read_subject(struct kshell *k, struct subject *s)
 {
     static const char *const options[] = {"topic", "broker", "logger", "group", "client-metrics"};
     *s = (struct subject){.kind = KMANAGE_CONFIG_BROKER};
-    if (!kshell_at_most_one(k, "topic broker logger group client-metrics all-brokers all-topics")) {
+    if (!kshell_at_most_one(k, "topic broker logger group client-metrics all-brokers all-topics "
+                               "all-subscriptions")) {
         return CLI_USAGE;
     }
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
@@ -238,6 +255,9 @@ static int read_subject(struct kshell *k, struct subject *s)
     }
     if (kshell_has(k, "all-topics")) {
         return read_all_topics(k, s);
+    }
+    if (kshell_has(k, "all-subscriptions")) {
+        return read_all_subscriptions(k, s);
     }
     return kshell_usage(
         k, "say whose settings: --topic, --broker, --all-brokers, --logger or --group");
@@ -291,7 +311,10 @@ static void print_settings(struct kshell *k, const struct kmanage_configs *op)
                                                   {.title = "KEY"},
                                                   {.title = "SOURCE"},
                                                   {.title = "VALUE"}};
-    size_t skipped = op->resources_n > 1 || kshell_has(k, "all-topics") ? 0 : 1;
+    size_t skipped =
+        op->resources_n > 1 || kshell_has(k, "all-topics") || kshell_has(k, "all-subscriptions")
+            ? 0
+            : 1;
     struct table t = {.columns = columns + skipped, .columns_n = 4 - skipped};
     for (const struct kmanage_config *c = op->resources; c < op->resources + op->resources_n; c++) {
         for (int32_t i = 0; i < c->settings_n; i++) {
@@ -310,6 +333,8 @@ static void print_settings(struct kshell *k, const struct kmanage_configs *op)
     }
     if (t.rows_n > 0) {
         kshell_table(k, &t);
+    } else if (op->resources_n == 0 && kshell_has(k, "all-subscriptions")) {
+        out_note(&k->out, "there are no subscriptions");
     } else if (k->args.n == 0 && op->resources->failure.code == KERR_NONE) {
         out_note(&k->out, "all settings have their defaults%s",
                  op->resources->name.n ? ", which --all shows" : "");

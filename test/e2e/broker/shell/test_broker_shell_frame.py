@@ -186,7 +186,7 @@ def test_it_is_no_command_of_a_session(shell):
         (["-b", "x:1", "topic", "de"], ["delete", "describe"]),
         (["--timeout", "=", "1s", "help", "topic", "tr"], ["trim"]),
         (["topic", "create", "a", "--repl"], ["--replica-assignment", "--replication-factor"]),
-        (["config", "get", "--all-"], ["--all-brokers", "--all-topics"]),
+        (["config", "get", "--all-"], ["--all-brokers", "--all-subscriptions", "--all-topics"]),
         (
             ["status", "-F", __file__[:-1]],
             [__file__] if re.fullmatch(r"[\w./-]+", __file__) else [],

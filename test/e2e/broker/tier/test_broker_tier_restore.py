@@ -75,6 +75,7 @@ def lost(tmp_path_factory):
         client.ask_group("alter_share_group_offsets", 0, "workers", topics=[
             {"topic_name": "orders", "partitions": [{"partition_index": 0, "start_offset": 7}]}])
         client.share_from_the_start("workers")
+        client.configure(kclient.CLIENT_METRICS, "all", "metrics", "*")
         client.configure(kclient.BROKER, "", "message.max.bytes", "777777")
         client.allow("alice", "orders")
         client.allow("alice", "pri", PREFIXED)
@@ -124,6 +125,7 @@ def test_a_cluster_returns_from_its_bucket(lost, bucket, tmp_path):
         assert client.settings(kclient.TOPIC, "prices", "max.message.bytes") == {"777777"}
         assert client.settings(kclient.TOPIC, "clicks", "retention.ms") == {"-1"}
         assert client.settings(kclient.GROUP, "workers", "share.auto.offset.reset") == {"earliest"}
+        assert client.settings(kclient.CLIENT_METRICS, "all", "metrics") == {"*"}
         assert sh.json("acl", "list") == lost.acls
         assert "1234" in json.dumps(sh.json("quota", "list"))
         offsets = {(g["name"], p["topic"]): (p["offset"], p["metadata"] or "") for g in sh.json(

@@ -10,7 +10,7 @@ from harness import poll_until
 
 WAIT_S = 30
 GROUP_KEY, TXN_KEY = 0, 1
-TOPIC, BROKER, GROUP = 2, 4, 32  # the resources of settings
+TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32  # the resources of settings
 ANY, LITERAL, PREFIXED, READ, ALLOW, ACCEPT, SCRAM_SHA_256 = 1, 3, 4, 3, 3, 1, 1
 DENY = 2
 ALL_ACLS = {"resource_type_filter": ANY, "pattern_type_filter": ANY, "operation": ANY,
