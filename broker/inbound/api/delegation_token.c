@@ -57,6 +57,7 @@ static struct kpending *send_change(struct krequest *r, struct kcluster_change *
     struct kpending *op = kpending_of(r, 1, finish);
     op->items->name = arena_copy(&r->mem, change->topic.name);
     op->items->is_entity = true;
+    op->is_limited = true; // every user may ask
     kpending_send(op->items, change);
     return op;
 }
@@ -110,6 +111,7 @@ static void respond_created(struct creation *c, int16_t error)
 
 static void on_created(struct kpending *op)
 {
+    op->admin->tokens.creations--;
     respond_created(op->context, op->items->error);
 }
 
@@ -180,16 +182,18 @@ static int16_t check_room(struct krequest *r, const struct token_record *t)
 {
     struct khandlers *h = r->handlers;
     const struct knames *all = &h->auth->delegation.by_id;
-    size_t valid = h->admin->changes.n, own = valid, at = 0;
+    size_t valid = h->admin->tokens.creations, own = valid, at = 0;
     if (all->n + valid < KLIMIT_USER_TOKENS) {
         return KERR_NONE;
     }
-    ktoken_sweeps_hasten(h->admin);
     for (const struct kname *x; (x = knames_next(all, &at));) {
         const struct token_record *other = &((const struct ktoken *)x)->r;
         bool is_valid = ktoken_end_ms(other) >= h->env->wall.ms;
         valid += is_valid;
         own += is_valid && slice_eq(other->requester, t->requester);
+    }
+    if (valid < all->n + h->admin->tokens.creations) {
+        ktoken_sweeps_hasten(h->admin);
     }
     if (own >= KLIMIT_USER_TOKENS) {
         return refuse_over_limit(r, "this user has too many (" KLIMIT_NAME(USER_TOKENS) ")");
@@ -226,6 +230,7 @@ void kserve_create_delegation_token(struct khandlers *h, struct krequest *r)
                  h->set->token_period_ms);
     struct kpending *op = send_change(r, ktoken_creation(h->admin, &c->token), on_created);
     op->context = c;
+    h->admin->tokens.creations++;
     kpending_serve(op, KPENDING_TIMEOUT_MS);
 }
 

@@ -73,7 +73,8 @@ static void log_refusal(const struct kconn *c, const char *what)
 static bool uses_password(const struct kconn *c)
 {
     const struct klogin *a = &c->login;
-    return listener_of(c)->sasl.is_on && !a->is_by_token && !a->token_id.p &&
+    bool has_token = a->proving ? a->token_id.p != NULL : a->is_by_token;
+    return listener_of(c)->sasl.is_on && !has_token &&
            (c->login.mechanism == KSASL_SCRAM_SHA_256 || c->login.mechanism == KSASL_SCRAM_SHA_512);
 }
 

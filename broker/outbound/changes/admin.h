@@ -34,7 +34,8 @@ struct kadmin {
         struct ktimer timer;
         struct kchange last; // of the sweep
         bool is_hastened, is_behind;
-    } tokens; // token_changes.c
+        size_t creations; // requests that wait for their new tokens
+    } tokens;             // token_changes.c
 };
 
 // The caller has set all members up to `cluster`.

@@ -173,6 +173,17 @@ static void a_login_outlives_the_password_of_its_owner(void **state)
     assert_int_equal(log_in(r, c, SECRET), 5000);
     krig_tell_entity(r, "users/ann", NULL, 0);
     assert_true(is_served(r, c));
+
+    // It ends if it has begun to authenticate again with that password.
+    const char *keys = scram_keys_make(SCRAM_SHA_512, ANN, ANN, 4096, &r->mem);
+    krig_tell_setting(r, "users/ann", "SCRAM-SHA-512", keys);
+    krig_ask(r, c, KAPI_sasl_handshake, 1, 1,
+             &(struct sasl_handshake_request){SLICE_LIT("SCRAM-SHA-512")});
+    krig_ask(r, c, KAPI_sasl_authenticate, 1, 2,
+             &(struct sasl_authenticate_request){SLICE_LIT("n,,n=ann,r=nonce")});
+    assert_false(krig_is_closed(r, c));
+    krig_tell_entity(r, "users/ann", NULL, 0);
+    assert_true(krig_is_closed(r, c));
     krig_free(&r);
 }
 
