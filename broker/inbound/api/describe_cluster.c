@@ -4,6 +4,7 @@
 // A broker counts as fenced if it is a member and has no session.
 #include "broker/inbound/api/handlers.h"
 #include "broker/inbound/api/query.h"
+#include "broker/inbound/net/net.h"
 #include "broker/metadata/brokers.h"
 
 enum { ENDPOINTS_BROKERS = 1, ENDPOINTS_CONTROLLERS = 2 }; // endpoint_type
@@ -42,6 +43,21 @@ static void respond_controllers(struct krequest *r, const struct quorum_answer *
         out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
             .broker_id = e->node_id, .host = e->host, .port = e->port};
     }
+    krequest_respond(r, out);
+}
+
+// Controllers know only the first listener of each other, which may have another protocol or login.
+// So a tool on a further listener stays with this controller, which serves all its requests.
+static void respond_self(struct krequest *r)
+{
+    const struct kbroker_self *self = &r->handlers->meta->self;
+    const struct klistener *l = &r->net->set->listeners[r->conn->listener];
+    struct describe_cluster_response *out = make_response(r, 1);
+    out->controller_id = self->id;
+    out->brokers[out->brokers_n++] = (struct describe_cluster_response_broker){
+        .broker_id = self->id,
+        .host = slice_str(*l->advertised_host ? l->advertised_host : self->host_name),
+        .port = l->advertised_port ? l->advertised_port : l->port};
     krequest_respond(r, out);
 }
 
@@ -87,6 +103,8 @@ void kserve_describe_cluster(struct khandlers *h, struct krequest *r)
     int8_t own_type = h->set->is_quorum ? ENDPOINTS_CONTROLLERS : ENDPOINTS_BROKERS;
     if (q->endpoint_type != own_type) {
         refuse_type(r, own_type);
+    } else if (own_type == ENDPOINTS_CONTROLLERS && r->conn->listener > 0) {
+        respond_self(r);
     } else if (own_type == ENDPOINTS_CONTROLLERS) {
         kquery_begin(r, (struct quorum_question){.kind = KQUESTION_CONTROLLERS},
                      respond_controllers);

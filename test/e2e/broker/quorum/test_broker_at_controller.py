@@ -17,7 +17,7 @@ from administer import (
     settings,
 )
 from cluster import Cluster
-from harness import poll_until
+from harness import free_port, poll_until
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
               "allow.everyone.if.no.acl.found": "true"}
@@ -74,6 +74,24 @@ def test_changes_before_the_first_broker_reach_it(tmp_path):
         features = {f["name"] for f in versions["finalized_features"]}
         assert "group.version" in features and "share.version" not in features
         c.stop()
+
+
+def test_a_tool_stays_on_the_listener_that_it_has_chosen(tmp_path):
+    """The first listener may have another protocol or login."""
+    with Cluster(tmp_path, ["controller"] * 3) as c:
+        ports = [free_port() for _ in c.nodes]
+        for node, port in zip(c.nodes, ports, strict=True):
+            node.properties["listeners"] += f",TOOLS://127.0.0.1:{port}"
+            node.properties["listener.security.protocol.map"] = (
+                "CONTROLLER:PLAINTEXT,TOOLS:PLAINTEXT")
+            node.properties["controller.listener.names"] += ",TOOLS"
+        c.start()
+        for node, port in zip(c.nodes, ports, strict=True):
+            cluster = ask(port, "describe_cluster", 1, endpoint_type=2)
+            named = {b["broker_id"]: (b["host"], b["port"]) for b in cluster["brokers"]}
+            assert named == {node.id: ("127.0.0.1", port)}
+            assert cluster["controller_id"] == node.id
+            assert moves(port) == []
 
 
 def test_partitions_are_moved_with_and_without_brokers(tmp_path):
