@@ -10,7 +10,8 @@
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
-enum { ABSENT = -2 }; // as the version of the znode
+enum { ABSENT = -2 };    // as the version of the znode
+enum { LEVEL_3_9 = 21 }; // of metadata.version
 
 static int64_t higher(int64_t a, int64_t b)
 {
@@ -156,6 +157,10 @@ void kzk_reconcile_features(struct kzk *k)
     int32_t version = read_cached(k, &stored);
     struct kfeatures next = stored;
     int32_t lacking = limit_to_brokers(k, &next);
+    if (!next.metadata_version && !kzk_is_inside(k)) {
+        // So the cluster keeps the defaults of Kafka 3.9 when it moves to controllers of its own.
+        next.metadata_version = LEVEL_3_9;
+    }
     if (lacking >= 0) {
         log_lowering(k, lacking, &stored, &next);
     }

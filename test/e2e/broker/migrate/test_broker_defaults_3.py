@@ -2,17 +2,18 @@
 """A cluster that comes from Kafka 3.9 keeps its defaults until metadata.version is raised."""
 import time
 
+import features
 import kwire
 import pytest
 from administer import TOPIC, create, error, placed_topic, settings
 from cluster import KRAFT, Cluster
+from features import DOWNGRADE, UPGRADE
 from kafka_java import RELEASE_3
 from releases import REEVE
 
 AS_3 = ("NONE", "NONE", str(2**63 - 1))
 AS_4 = ("INVALID_TIMESTAMP", "INVALID_CONFIG", "3600000")
 LEVEL_3_9, LEVEL_4_0 = 21, 22
-UPGRADE, DOWNGRADE = 1, 2
 
 
 def behaviour(port):
@@ -26,8 +27,7 @@ def behaviour(port):
 
 
 def set_level(port, level, kind):
-    assert error(port, "update_features", 1, timeout_ms=20000, feature_updates=[
-        {"feature": "metadata.version", "max_version_level": level, "upgrade_type": kind}]) == "NONE"
+    assert features.update(port, {"metadata.version": level}, kind) is None
 
 
 def test_the_defaults_follow_the_level(tmp_path):
@@ -46,6 +46,26 @@ def test_the_defaults_follow_the_level(tmp_path):
         assert behaviour(node.port) == AS_4
 
 
+def test_a_cluster_that_moves_from_zookeeper_keeps_them(tmp_path, make_server):
+    keys = {"zookeeper.connect": make_server().hosts}
+    with Cluster(tmp_path, ["broker,controller"], keys) as c:
+        (node,) = c.nodes
+        both, node.properties = node.properties, keys | node.without_roles()
+        create(node.start().port, "t")
+        assert behaviour(node.port) == AS_3
+        node.stop()
+        node.properties = both
+        c.start().settle()
+        assert behaviour(node.port) == AS_3
+        assert node.command("move", "in").returncode == 0
+        c.stop()
+        c.set({"zookeeper.connect": None})
+        c.start().settle()
+        assert behaviour(node.port) == AS_3
+        set_level(node.port, LEVEL_4_0, UPGRADE)
+        assert behaviour(node.port) == AS_4
+
+
 @pytest.mark.long
 def test_under_kafkas_controller_and_after_the_takeover(tmp_path):
     with Cluster(tmp_path, ["controller", "broker"], release=RELEASE_3, mode=KRAFT) as c:
@@ -54,7 +74,7 @@ def test_under_kafkas_controller_and_after_the_takeover(tmp_path):
         c.settle()
         assert behaviour(broker.port) == AS_3
         told = broker.command("--check-config").stderr
-        assert "log.message.timestamp.after.max.ms changes from 9223372036854775807 to 3600000" in told
+        assert f"log.message.timestamp.after.max.ms changes from {AS_3[2]} to {AS_4[2]}" in told
         assert "segment.bytes that a topic can be given changes from 14 to 1048576" in told
         broker.stop()
         broker.start(REEVE)
