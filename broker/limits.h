@@ -46,10 +46,11 @@ enum {
     // Of the settings of one resource. Each is compared with the others.
     KLIMIT_CHANGES = 1000,
     // Resources, users or clients that get their first ACL, credential or quota from one request.
-    // Kafka's controller takes as many changes. MirrorMaker sends all existing ACLs again and again.
+    // Kafka's controller takes as many changes. MirrorMaker sends all existing ACLs in each round.
     KLIMIT_NEW_ENTITIES = 10000,
-    // ACLs with which the filters of DeleteAcls are compared. A match counts ten times.
-    KLIMIT_ACL_COMPARISONS = 1000000,
+    // ACLs with which the filters of DeleteAcls are compared. Each resource that a filter has to
+    // look at counts ten times, and a match a hundred times.
+    KLIMIT_ACL_COMPARISONS = 10000000,
     // Groups and offsets after which DeleteGroups leaves the other groups to the client's retry.
     KLIMIT_DELETED_OFFSETS = 50000,
     // That one request creates. The response lists the settings of each topic.

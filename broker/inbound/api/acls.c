@@ -370,19 +370,22 @@ static void put_match(struct krequest *r, const struct kacl_target *target, cons
 static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
                   const struct filter *f, int32_t index)
 {
-    enum { MATCH_COST = 10 };
+    enum { RESOURCE_COST = 10, MATCH_COST = 100 };
     struct delete_acls_response_filter_result *to = &d->response->filter_results[index];
     int32_t n;
     const struct found *all = find_resources(h, f, &r->mem, &n);
-    size_t acls_n = 0;
+    size_t matches = 0;
     for (int32_t i = 0; i < n; i++) {
-        acls_n += (size_t)all[i].entity->acls_n;
+        d->comparisons += all[i].entity->acls_n;
+        for (int32_t k = 0; k < all[i].entity->acls_n; k++) {
+            matches += has_acl(f, &all[i].entity->acls[k]);
+        }
     }
-    to->matching_acls = arena_alloc(&r->mem, acls_n * sizeof(*to->matching_acls));
-    d->losses[index] = arena_alloc(&r->mem, acls_n * sizeof(struct loss *));
+    to->matching_acls = arena_alloc(&r->mem, matches * sizeof(*to->matching_acls));
+    d->losses[index] = arena_alloc(&r->mem, matches * sizeof(struct loss *));
     for (int32_t i = 0; i < n; i++) {
         const struct kentity *e = all[i].entity;
-        for (int32_t k = 0; k < e->acls_n; k++) {
+        for (int32_t k = 0; k < e->acls_n && (size_t)to->matching_acls_n < matches; k++) {
             if (has_acl(f, &e->acls[k])) {
                 struct loss *l = d->losses[index][to->matching_acls_n] = loss_of(r, d, e);
                 l->deletes[k] = true;
@@ -390,8 +393,8 @@ static void match(struct khandlers *h, struct krequest *r, struct deletions *d,
             }
         }
     }
-    d->comparisons += (int64_t)(acls_n + (names_one_resource(f) ? 0 : h->meta->entities.table.n)) +
-                      (int64_t)to->matching_acls_n * MATCH_COST;
+    size_t resources = names_one_resource(f) ? 0 : h->meta->entities.table.n;
+    d->comparisons += (int64_t)(resources * RESOURCE_COST + matches * MATCH_COST);
 }
 
 static void delete_from(struct khandlers *h, struct kpending *op, struct loss *l)

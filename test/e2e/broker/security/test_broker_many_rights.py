@@ -50,6 +50,17 @@ def test_acls(port, n):
     assert list(stored()) == [f"t{n}"]
 
 
+def test_the_acls_of_one_topic_are_deleted_one_by_one(port):
+    users = [f"User:{i}" for i in range(2000)]
+    made = ask(port, "create_acls", 1,
+               creations=[acl_entry(TOPIC, "t", user, READ, ALLOW) for user in users])
+    assert errors(made["results"]) == {"NONE": len(users)}
+    done = ask(port, "delete_acls", 1,
+               filters=[acl_filter("t") | {"principal_filter": user} for user in users])
+    assert [[m["principal"] for m in f["matching_acls"] if not m["error_code"]]
+            for f in done["filter_results"]] == [[user] for user in users]
+
+
 @pytest.mark.parametrize("n", SIZES)
 def test_quotas_and_credentials(port, n):
     def set_quotas(count):
