@@ -48,6 +48,16 @@ def test_a_batch_above_the_rate_and_the_first_fetch_is_copied(source, link, name
     assert len(link.wait_copied(name)) == 1
 
 
+def test_a_mirror_is_exempt_from_the_rules_for_topics(sites):
+    source, target = sites(ONE, ONE)
+    port = target.nodes[0].port
+    for key, value in ("topic.policy.names", "x.*"), ("topic.policy.rules", ".* retention.ms=..1h"):
+        assert administer.configure(port, administer.BROKER, "", key, value) == "NONE"
+    source.topic("t", {"retention.ms": -1})
+    source.log("t").fill(1)
+    assert Link(target, "any").create(source, "t").wait_copied("t")
+
+
 @pytest.mark.long
 def test_hundreds_of_topics_are_copied_and_promoted(sites):
     source, target = sites(ONE, ONE)

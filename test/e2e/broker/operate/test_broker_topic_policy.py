@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """topic.policy.names and topic.policy.rules refuse the same requests in each mode."""
 import pytest
-from administer import BROKER, TOPIC, configure, error, placed_topic, reassign, settings
+from administer import BROKER, TOPIC, acl_entry, configure, error, placed_topic, reassign, settings
 from cluster import KRAFT, ZOOKEEPER, Cluster
 from kshell import Shell
-from kwire import ask, error_names
+from kwire import Conn, ask, error_names
 from releases import REEVE
 
 NAMES = "(shop|old|auto)[.].*"
@@ -14,7 +14,7 @@ RULES = ("auto[.]one partitions=1 replicas=..; "
 DEFAULTS = {"log.retention.ms": 3600000, "num.partitions": 1, "default.replication.factor": 1,
             "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1}
 REFUSED = "POLICY_VIOLATION"
-APPEND = 2
+APPEND, CLUSTER, CREATE, ALLOW = 2, 4, 5, 3
 
 
 @pytest.fixture(params=["own", "zookeeper", pytest.param("kraft", marks=pytest.mark.long)])
@@ -65,11 +65,11 @@ def check_creations(port):
 
 def check_changes(port):
     assert [grow(port, "shop.a", n) for n in (5, 4)] == [REFUSED, "NONE"]
-    assert [configure(port, TOPIC, "shop.a", "retention.ms", ms) for ms in ("-1", "5000", None)] == [
-        REFUSED, "NONE", "NONE"]
+    assert [configure(port, TOPIC, "shop.a", "retention.ms", ms)
+            for ms in ("-1", "5000", None)] == [REFUSED, "NONE", "NONE"]
+    appended = {"name": "cleanup.policy", "value": "compact", "config_operation": APPEND}
     assert error(port, "incremental_alter_configs", 1, resources=[
-        {"resource_type": TOPIC, "resource_name": "shop.a", "configs": [
-            {"name": "cleanup.policy", "value": "compact", "config_operation": APPEND}]}]) == REFUSED
+        {"resource_type": TOPIC, "resource_name": "shop.a", "configs": [appended]}]) == REFUSED
     moved = ask(port, "alter_partition_reassignments", 0, timeout_ms=20000, topics=[
         {"name": "shop.a", "partitions": [{"partition_index": 0, "replicas": [1]},
                                           {"partition_index": 1, "replicas": [2, 1]}]}])
@@ -91,7 +91,8 @@ def test_each_kind_of_change_is_judged(c):
 
     def store(key, value):
         shell.ok("config", "set", "--all-brokers", f"{key}={value}")
-        c.wait(lambda: all(settings(b.port, BROKER, b.id).get(key) == value for b in c.brokers), key)
+        c.wait(lambda: all(settings(b.port, BROKER, b.id).get(key) == value for b in c.brokers),
+               key)
 
     assert create(port, topic("old.a", 6, 1, retention_ms=-1)) == {"old.a": "NONE"}
     assert configure(port, BROKER, "", "topic.policy.rules", ".* replica=2") == "INVALID_REQUEST"
@@ -120,7 +121,7 @@ def test_each_kind_of_change_is_judged(c):
 
 def test_the_file_is_checked(tmp_path):
     with Cluster(tmp_path, ["broker,controller"]) as c:
-        for line, text in (("topic.policy.rules=.* replicas=many", "'replicas=many' needs a number"),
+        for line, text in (("topic.policy.rules=.* replicas=many", "'replicas=many' needs"),
                            ("create.topic.policy.class.name=a.Policy", "topic.policy.names"),
                            ("alter.config.policy.class.name=a.Policy", "topic.policy.rules")):
             done = c.nodes[0].command("--set", line)
@@ -133,3 +134,21 @@ def test_a_controller_applies_the_stored_policy(tmp_path):
         assert configure(node.port, BROKER, "", "topic.policy.names", NAMES) == "NONE"
         port = int(node.controller_address.rpartition(":")[2])
         assert create(port, topic("other", 1, 1)) == {"other": REFUSED}
+
+
+def test_only_a_real_link_is_exempt(tmp_path):
+    keys = {"topic.policy.names": NAMES, "allow.everyone.if.no.acl.found": "true",
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+
+    def create_as_link(name):
+        with Conn(node.port, client="reeve-link") as conn:
+            done = conn.ask("create_topics", 7, {"timeout_ms": 9000, "topics": [topic(name, 1, 1)]})
+        return error_names()[done["topics"][0]["error_code"]]
+
+    with Cluster(tmp_path, ["broker,controller"], keys) as c:
+        (node,) = c.start().nodes
+        assert create_as_link("mirror") == "NONE"
+        # From here on the client has no ClusterAction.
+        assert error(node.port, "create_acls", 1, creations=[
+            acl_entry(CLUSTER, "kafka-cluster", "User:ANONYMOUS", CREATE, ALLOW)]) == "NONE"
+        assert create_as_link("other") == REFUSED

@@ -193,6 +193,24 @@ static void test_a_denial_for_a_group_holds_under_kafkas_controller(void **state
     krig_free(&r);
 }
 
+// The controller's authorizer may allow what this broker's denies, so the topic is not forwarded.
+static void test_the_policy_is_not_told_without_the_right(void **state)
+{
+    (void)state;
+    for (int may = 0; may < 2; may++) {
+        struct krig *r =
+            rig(may ? "topic.policy.names=x.*\n" : STANDARD "topic.policy.names=x.*\n");
+        uint32_t c = ask_create(r, 5);
+        assert_int_equal(((const struct create_topics_request *)oldest(r).msg)->topics_n, 0);
+        answer_inside(r, &(struct create_topics_response){0});
+        const struct create_topics_response_topic *t = created(r, c, 5)->topics;
+        assert_int_equal(t->error_code,
+                         may ? KERR_POLICY_VIOLATION : KERR_TOPIC_AUTHORIZATION_FAILED);
+        assert_int_equal(mentions(t->error_message, "x.*"), may);
+        krig_free(&r);
+    }
+}
+
 static void test_a_user_of_the_console_stays_the_sender(void **state)
 {
     (void)state;
@@ -641,6 +659,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_controller_authorizes_the_client),
         cmocka_unit_test(test_a_denial_for_a_group_holds_under_kafkas_controller),
+        cmocka_unit_test(test_the_policy_is_not_told_without_the_right),
         cmocka_unit_test(test_a_user_of_the_console_stays_the_sender),
         cmocka_unit_test(test_a_new_topic_is_open_before_the_response),
         cmocka_unit_test(test_versions),
