@@ -257,13 +257,18 @@ struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures sto
 
 bool kroles_keep_defaults_3(const struct ksettings *s, int16_t metadata_version)
 {
-    enum { LEVEL_4_0 = 22 };
-    return *s->roles_text && metadata_version > 0 && metadata_version < LEVEL_4_0;
+    enum { LEVEL_3_9 = 21 };
+    return *s->roles_text && metadata_version > 0 && metadata_version <= LEVEL_3_9;
 }
 
 bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes)
 {
     return !*s->roles_text || s->keeps_defaults_3 || bytes >= KSEGMENT_BYTES_MIN;
+}
+
+bool kroles_call_new_topics_unknown(const struct ksettings *s)
+{
+    return *s->roles_text;
 }
 
 const struct klistener *kroles_controller_login(const struct ksettings *s)

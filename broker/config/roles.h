@@ -30,6 +30,8 @@ struct kfeatures kroles_features(const struct ksettings *s, struct kfeatures sto
 // Whether a cluster with this stored level has not yet asked for the defaults of Kafka 4.
 bool kroles_keep_defaults_3(const struct ksettings *s, int16_t metadata_version);
 bool kroles_allow_segment_bytes(const struct ksettings *s, int64_t bytes); // for a topic
+// Whether Kafka's Metadata calls a topic unknown while it is being created, and not leaderless.
+bool kroles_call_new_topics_unknown(const struct ksettings *s);
 // The listener that has this node's login at the active controller.
 const struct klistener *kroles_controller_login(const struct ksettings *s);
 // Why the metadata must not have a secret in clear. NULL: only nodes can read them.

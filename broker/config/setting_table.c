@@ -460,3 +460,22 @@ void ksetting_fmt_allowed(const struct ksetting *k, struct buf *b)
         buf_fmt(b, "a text");
     }
 }
+
+void ksetting_fmt_fault(const struct ksetting *k, struct slice text, struct buf *b)
+{
+    int64_t whole;
+    double real;
+    text = slice_trim(text);
+    bool is_whole = k->type <= KSETTING_LONG && read_number(text, &whole);
+    bool is_real = k->type == KSETTING_REAL && read_real(text, &real);
+    if (is_whole ? whole < k->lo : is_real && real < (double)k->lo) {
+        buf_fmt(b, "Value must be at least %lld", (long long)k->lo);
+    } else if (is_whole || is_real) {
+        buf_fmt(b, "Value must be no more than %lld", (long long)k->hi);
+    } else if (strcmp(k->key, "compression.type") == 0) {
+        buf_fmt(b, "String must be one of: uncompressed, zstd, lz4, snappy, gzip, producer");
+    } else {
+        buf_fmt(b, "Value must be ");
+        ksetting_fmt_allowed(k, b);
+    }
+}

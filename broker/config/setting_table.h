@@ -96,6 +96,8 @@ void ksetting_fmt(const struct ksetting *k, const void *base, struct buf *b);
 // A value as Kafka spells it: "true" for "TRUE". An invalid value is only trimmed.
 struct slice ksetting_spell(const struct ksetting *k, struct slice text, struct arena *a);
 void ksetting_fmt_allowed(const struct ksetting *k, struct buf *b); // continues "must be "
+// Why a value is refused, as a sentence. Where Kafka's is as clear, it is that one.
+void ksetting_fmt_fault(const struct ksetting *k, struct slice text, struct buf *b);
 
 // ---- parts of values
 

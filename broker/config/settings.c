@@ -422,7 +422,7 @@ bool ktopic_conf_set(struct ktopic_conf *c, const struct ksetting *k, struct sli
     if (ksetting_read(k, value, c, NULL)) {
         return true;
     }
-    buf_fmt(why, "%s=%.*s: must be ", k->topic_key, SLICE_ARG(value));
-    ksetting_fmt_allowed(k, why);
+    buf_fmt(why, "Invalid value %.*s for configuration %s: ", SLICE_ARG(value), k->topic_key);
+    ksetting_fmt_fault(k, value, why);
     return false;
 }

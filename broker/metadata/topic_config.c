@@ -153,8 +153,9 @@ bool kconfig_check_all(const struct kmetadata *meta, struct slice topic, struct 
     if (!kroles_allow_segment_bytes(meta->set, conf.segment_bytes) &&
         conf.segment_bytes != old->segment_bytes &&
         conf.segment_bytes != meta->set->topic.segment_bytes) {
-        buf_fmt(why, "segment.bytes=%lld: must be at least %d", (long long)conf.segment_bytes,
-                KSEGMENT_BYTES_MIN);
+        buf_fmt(why,
+                "Invalid value %lld for configuration segment.bytes: Value must be at least %d",
+                (long long)conf.segment_bytes, KSEGMENT_BYTES_MIN);
         return false;
     }
     struct kconfig before = {t ? t->image->settings : NULL, t ? t->image->settings_n : 0};

@@ -114,12 +114,15 @@ bool kvoters_change(struct kinquiry *i, struct quorum_answer *a, struct arena *m
 bool kvoters_unregister(struct kinquiry *i, struct quorum_answer *a, struct arena *mem)
 {
     int32_t id = i->question->node_id;
-    if (kvoters_have(&i->q->member.voters, id)) {
+    if (id == i->q->id) {
+        kanswer_set_error(a, KERR_INVALID_REQUEST,
+                          "Controller cannot unregister itself while it is active.");
+    } else if (kvoters_have(&i->q->member.voters, id)) {
         kanswer_set_error(a, KERR_INVALID_REQUEST,
                           arena_fmt(mem, "node %d is a voter; run remove-controller first", id));
     } else if (!knodes_find(&i->q->nodes, id)) {
         kanswer_set_error(a, KERR_CONTROLLER_ID_NOT_REGISTERED,
-                          arena_fmt(mem, "controller %d is not registered", id));
+                          arena_fmt(mem, "Controller ID %d is not currently registered.", id));
     }
     return true;
 }

@@ -77,12 +77,16 @@ static bool check_assignments(struct khandlers *h, struct kpending *op, struct k
     for (int32_t k = 0; k < q->assignments_n; k++) { // partitions may come in any order
         const struct create_topics_request_assignment *x = &q->assignments[k];
         if (x->partition_index < 0 || x->partition_index >= q->assignments_n ||
-            seen[x->partition_index] || x->broker_ids_n != q->assignments[0].broker_ids_n ||
+            seen[x->partition_index]) {
+            kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
+                            "partitions should be a consecutive 0-based integer sequence");
+            return false;
+        }
+        if (x->broker_ids_n != q->assignments[0].broker_ids_n ||
             !kplacement_can_begin(h->admin, x->broker_ids, x->broker_ids_n)) {
             kpending_refuse(op, i, KERR_INVALID_REPLICA_ASSIGNMENT,
-                            "partitions must be numbered from 0, and have the same number of "
-                            "replicas, on different brokers that are registered, not cordoned, and "
-                            "not all down");
+                            "partitions must have the same number of replicas, on different "
+                            "brokers that are registered, not cordoned, and not all down");
             return false;
         }
         seen[x->partition_index] = true;
@@ -97,12 +101,14 @@ static int32_t check_partitions(struct khandlers *h, struct kpending *op, struct
     int64_t n = q->assignments_n          ? q->assignments_n
                 : q->num_partitions == -1 ? h->set->partitions
                                           : q->num_partitions;
-    if (n < 1 || n > KLIMIT_TOPIC_PARTITIONS) {
+    if (n < 1) {
         kpending_refuse(op, i, KERR_INVALID_PARTITIONS, "a topic has 1 to %d partitions",
                         KLIMIT_TOPIC_PARTITIONS);
-        return 0;
+    } else if (n > KLIMIT_TOPIC_PARTITIONS) { // Kafka has the same limit for a request.
+        kpending_refuse(op, i, KERR_POLICY_VIOLATION,
+                        "Excessively large number of partitions per request.");
     }
-    return (int32_t)n;
+    return i->done ? 0 : (int32_t)n;
 }
 
 // If a key is given twice, its last value counts.

@@ -3,6 +3,7 @@
 
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/config/roles.h"
 #include "broker/metadata/brokers.h"
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/policy.h"
@@ -138,10 +139,19 @@ static bool obeys_policy(const struct kadmin *admin, const struct order *o, stru
                                 o->own, why);
 }
 
+// A client may then be checking that a topic is gone, and must get the error that Kafka gives.
+static bool follows_deletion(const struct kadmin *admin)
+{
+    return admin->env->now.ns < admin->auto_create.deleted_until.ns;
+}
+
 int16_t kauto_create_error(const struct kadmin *admin, struct slice name)
 {
     if (collides(admin, name)) {
         return KERR_INVALID_TOPIC;
+    }
+    if (follows_deletion(admin) && kroles_call_new_topics_unknown(admin->set)) {
+        return KERR_UNKNOWN_TOPIC_OR_PARTITION;
     }
     struct order o = order_of(admin, name);
     struct buf why = {0};
@@ -480,7 +490,7 @@ static void end_wait(void *owner)
 bool kauto_create_wait(struct kadmin *admin, const struct metadata_request *q, bool is_first,
                        struct arena *mem, void (*done)(void *owner), void *owner)
 {
-    bool checks_deletion = is_first && admin->env->now.ns < admin->auto_create.deleted_until.ns;
+    bool checks_deletion = is_first && follows_deletion(admin);
     if (admin->auto_create.is_slow || checks_deletion) {
         return false;
     }

@@ -152,6 +152,16 @@ def test_refusals(tmp_path, ca):
         assert shown(b.outer, ca) == shown(b.inner, ca) == certificate_in(ca.first)
 
 
+def test_a_store_is_described_as_changeable(tmp_path, ca):
+    """A console offers to edit only such keys. Kafka calls them read-only."""
+    with serving(tmp_path, ca) as b:
+        assert alter(b, "outer", {LOCATION: renewed(ca, "second")}) == ""
+        (result,) = kwire.ask(b.port, "describe_configs", 4, resources=[
+            {"resource_type": BROKER, "resource_name": "0",
+             "configuration_keys": [f"listener.name.outer.{LOCATION}"]}])["results"]
+        assert [c["read_only"] for c in result["configs"]] == [False]
+
+
 def admits(port, ca, own):
     try:
         with contextlib.closing(connect(port, ca, own)) as conn:

@@ -95,7 +95,7 @@ static void test_create_refused(void **state)
           .assignments = &elsewhere,
           .assignments_n = 1},
          KERR_INVALID_REPLICA_ASSIGNMENT,
-         "partitions must be numbered from 0, and have the same number of replicas, on different "
+         "partitions must have the same number of replicas, on different "
          "brokers that are registered, not cordoned, and not all down"},
         {{.name = SLICE_LIT("t"),
           .num_partitions = 1,
@@ -110,7 +110,8 @@ static void test_create_refused(void **state)
           .configs = &bad,
           .configs_n = 1},
          KERR_INVALID_CONFIG,
-         "retention.ms=1h: must be a whole number from -1 to 9223372036854775807"},
+         "Invalid value 1h for configuration retention.ms: Value must be a whole number from -1 to "
+         "9223372036854775807"},
     };
     uint32_t c;
     struct krig *r = start(&c);
