@@ -268,7 +268,8 @@ static enum kremote_poll seek(struct kremote_read *q)
 {
     struct kplace *x = q->place;
     struct kcached_segment *g = q->segment;
-    struct ktier_wish wish = {x->offset, q->valid_end, q->skips_markers, q->keeps_empty};
+    struct ktier_wish wish = {x->offset, q->valid_end, q->skips_markers, q->keeps_empty,
+                              q->log_end};
     if (memcmp(x->segment, g->record.id, KTIER_ID) != 0) {
         enter(x, g);
     }

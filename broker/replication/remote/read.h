@@ -15,6 +15,7 @@ struct kremote_read {
     int64_t local_start, offset;
     size_t max;
     bool committed, skips_markers, keeps_empty;
+    int64_t log_end; // see struct ktier_wish
 
     // After KREMOTE_FAILED. It is never OFFSET_OUT_OF_RANGE, at which a consumer would jump.
     int16_t error;

@@ -25,6 +25,7 @@ enum kremote_poll kreplica_read_poll(struct kreplica *p, struct kremote_read *q,
     }
     q->log = &p->tier->log;
     q->epochs = &p->epochs;
+    q->log_end = p->core.log.end;
     q->local_start = q->local_start ? q->local_start : p->log.state.local_start;
     return kremote_read_poll(p->rm->remote, q, wait);
 }

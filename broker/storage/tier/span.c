@@ -138,7 +138,8 @@ enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_w
             return KTIER_NEEDS;
         }
         bool is_beyond = b.base_offset >= wish->limit;
-        if (!is_below && !is_beyond && (wish->keeps_empty || !kbatch_is_empty(&b)) &&
+        bool ends_log = kbatch_last_offset(&b) + 1 == wish->log_end && !wish->skips_markers;
+        if (!is_below && !is_beyond && (wish->keeps_empty || ends_log || !kbatch_is_empty(&b)) &&
             !(wish->skips_markers && (b.attributes & KBATCH_CONTROL))) {
             return KTIER_FOUND;
         }
@@ -158,7 +159,8 @@ bool ktier_span_check(const struct ktier_span *s, const struct ktier_wish *wish,
     uint64_t from = c->at;
     struct kbatch b;
     while (c->at < s->size && peek(s, c, &b) == ERR_OK && b.base_offset < wish->limit &&
-           (wish->keeps_empty || !kbatch_is_empty(&b)) && has(s, c->at, extent_of(s, c->at, &b))) {
+           (wish->keeps_empty || c->at == from || !kbatch_is_empty(&b)) &&
+           has(s, c->at, extent_of(s, c->at, &b))) {
         bool is_first = c->at == from;
         if (c->at - from + b.bytes.n > max && !(is_first && first_whole)) {
             break;

@@ -51,14 +51,15 @@ struct ktier_wish {
     int64_t offset, limit;
     bool skips_markers; // the consumer's format has none
     bool keeps_empty;   // a follower needs the batches without records, too
+    int64_t log_end;    // a consumer needs the one that ends here, to reach the end of the log
 };
 
 // Moves the cursor towards the first batch with records at or above the offset.
 enum ktier_seek ktier_span_seek(const struct ktier_span *s, const struct ktier_wish *wish,
                                 struct ktier_cursor *c, size_t *need);
 // Moves the cursor past the sound batches that begin below the limit, up to `max` bytes or with
-// `first_whole` at least one. For a consumer it stops at a batch without records, which the next
-// search passes. False: the first is damaged.
+// `first_whole` at least one. For a consumer it stops at a later batch without records, which is
+// left to the next search. False: the first is damaged.
 must_check bool ktier_span_check(const struct ktier_span *s, const struct ktier_wish *wish,
                                  struct ktier_cursor *c, size_t max, bool first_whole);
 

@@ -98,6 +98,23 @@ static void test_only_a_follower_gets_a_batch_without_records(void **state)
     buf_fini(&segment);
 }
 
+static void test_a_consumer_reaches_the_end_of_a_log_that_ends_without_records(void **state)
+{
+    (void)state;
+    struct buf segment = {0};
+    plog_put_filler(&segment, BASE, false);
+    plog_put_filler(&segment, BASE + 1, false);
+    struct ktier_span s = span_of(&segment, BASE + 2, 0, segment.n);
+    struct ktier_wish wish = {.offset = BASE, .limit = BASE + 2, .log_end = BASE + 2};
+    struct ktier_cursor c = {.next = BASE, .mark = -1};
+    size_t need = 0;
+    assert_int_equal(ktier_span_seek(&s, &wish, &c, &need), KTIER_FOUND);
+    assert_int_equal(c.at, KBATCH_HEADER);
+    assert_true(ktier_span_check(&s, &wish, &c, SIZE_MAX, true));
+    assert_int_equal(c.next, BASE + 2);
+    buf_fini(&segment);
+}
+
 static void test_a_consumers_read_ends_before_a_batch_without_records(void **state)
 {
     (void)state;
@@ -196,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_read_in_a_gap_goes_on_behind_it),
         cmocka_unit_test(test_only_a_follower_gets_a_batch_without_records),
+        cmocka_unit_test(test_a_consumer_reaches_the_end_of_a_log_that_ends_without_records),
         cmocka_unit_test(test_a_consumers_read_ends_before_a_batch_without_records),
         cmocka_unit_test(test_a_mark_may_have_the_offset_of_a_later_batch),
         cmocka_unit_test(test_no_flipped_bit_is_served),
