@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import net.bytebuddy.asm.Advice;
+import org.apache.kafka.admin.BrokerMetadata;
 import org.apache.kafka.common.message.UpdateMetadataRequestData.UpdateMetadataPartitionState;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -49,6 +50,8 @@ public class Release {
             case "lifecycleManager.initialUnfenceFuture" -> // A node serves when it has started.
                 CompletableFuture.completedFuture(null);
             case "raftManager.replicatedLog" -> view.part("raftLog");
+            case "metadataCache.getAliveBrokers" -> view.node().probe.metadata().brokers().stream()
+                .map(b -> new BrokerMetadata(b.nodeId(), Optional.ofNullable(b.rack()))).toList();
             case "metadataCache.getPartitionInfo" ->
                 view.node().probe.state(View.partitionOf(args)).map(
                     p -> new UpdateMetadataPartitionState().setPartitionIndex(p.partitionIndex())
