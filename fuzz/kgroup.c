@@ -20,7 +20,9 @@ static const int16_t keys[] = {KAPI_join_group,
                                KAPI_delete_groups,
                                KAPI_describe_groups,
                                KAPI_consumer_group_heartbeat,
-                               KAPI_consumer_group_describe};
+                               KAPI_consumer_group_describe,
+                               KAPI_streams_group_heartbeat,
+                               KAPI_streams_group_describe};
 
 static void ask(struct kgroup_rig *r, struct kin *in)
 {

@@ -206,10 +206,12 @@ void kgroup_rig_open(struct kgroup_rig *r, const struct kgroup_settings *set)
         .now = {1000000000}, .wall = {1700000000000}, .parts = KGROUP_RIG_PARTS};
     r->set = set ? *set : kgroup_settings_default();
     r->set.view = (struct kgroup_view){r, &r->features, config_of, batch_max_of, may_describe};
-    r->features.levels[KFEATURE_GROUP] = 1;
+    r->features.levels[KFEATURE_GROUP] = r->features.levels[KFEATURE_STREAMS] = 1;
     r->config = (struct kgroup_config){.consumer = {45000, 5000, 1000, INT32_MAX},
                                        .share = {45000, 5000, 1000, 200},
+                                       .streams = {45000, 5000, 1000, INT32_MAX},
                                        .has_consumer_protocol = true,
+                                       .has_streams_protocol = true,
                                        .assignors = 1 << KGROUP_UNIFORM | 1 << KGROUP_RANGE};
     r->batch_max = 1048588;
     r->c = kgroup_new(&r->set);

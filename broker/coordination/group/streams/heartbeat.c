@@ -384,21 +384,33 @@ static int32_t interval_of(const struct heartbeat *h, const struct kmodern_membe
     return (int32_t)(waits && soon_ms < ms ? soon_ms : ms);
 }
 
+// Reconciles the member. Returns whether the response must have its tasks. A member that reports
+// other tasks and has never shown that it knows its own has missed a response. Kafka does not repeat
+// that, and then nobody runs a task that came without a new epoch.
+static bool reconcile(const struct heartbeat *h, struct kmodern_member *m)
+{
+    int32_t epoch = m->current.epoch;
+    bool changed = kstreams_reconcile(m, h->owned) || h->q->member_epoch == KMODERN_JOIN;
+    m->epoch_confirms = changed ? m->current.epoch != epoch : m->epoch_confirms;
+    m->has_confirmed = (m->has_confirmed && !changed) ||
+                       (m->epoch_confirms && h->q->member_epoch == m->current.epoch) ||
+                       (h->owned && kmodern_partitions_equal(*h->owned, m->current.assigned));
+    return changed || (h->owned && !m->has_confirmed);
+}
+
 static void stay(struct heartbeat *h)
 {
     struct streams_group_heartbeat_response *a = h->a;
     struct kmodern_member *m = update(h);
     kstreams_assign(h->g);
-    bool changed = kstreams_reconcile(m, h->owned), joins = h->q->member_epoch == KMODERN_JOIN;
+    bool sends_tasks = reconcile(h, m);
     kmodern_renew_session(m, &h->config);
 
     a->member_epoch = m->current.epoch;
     a->heartbeat_interval_ms = interval_of(h, m);
     a->task_offset_interval_ms = (int32_t)h->config.task_offsets_ms;
     a->acceptable_recovery_lag = h->config.recovery_lag;
-    // A member that reports other tasks may have missed a response. Kafka does not repeat it.
-    if (changed || joins ||
-        (h->owned && !kmodern_partitions_equal(*h->owned, m->current.assigned))) {
+    if (sends_tasks) {
         struct streams_assignment v = kstreams_encode(h->g, m->current.assigned);
         a->active_tasks = v.active_tasks;
         a->active_tasks_n = v.active_tasks_n;

@@ -17,13 +17,11 @@
 
 #include <cmocka.h>
 
-#include "base/mem.h"
 #include "base/rng.h"
 #include "broker/base/names.h"
 #include "broker/base/text.h"
-#include "broker/wire/batch.h"
 #include "sim/assignee.h"
-#include "test/support/kgroup_rig.h"
+#include "test/support/kgroup_faults.h"
 
 enum { SEEDS = 40, STEPS = 1500, CLIENTS = 6, STATICS = 2, TOPICS = 3, TIMEOUT_MS = 6000 };
 
@@ -178,59 +176,6 @@ static void change_topic(struct walk *w, int t)
 
 // ---- the log
 
-struct stored {
-    int64_t offset;
-    struct slice key, value;
-    bool is_kept;
-};
-
-static struct stored *read_log(struct slice log, size_t *n)
-{
-    struct stored *all = NULL;
-    size_t cap = 0;
-    *n = 0;
-    for (struct kbatch b; kbatch_next(&log, &b) == ERR_OK;) {
-        for (struct kin in = kin_of(b.records); kin_left(&in);) {
-            struct krecord r;
-            krecord_next(&in, &r);
-            mem_grow((void **)&all, &cap, *n + 1, sizeof(*all));
-            all[(*n)++] = (struct stored){krecord_offset(&b, &r), r.key, r.value, true};
-        }
-    }
-    return all;
-}
-
-// Takes all or any of the records that have a successor, and of the tombstones without a
-// predecessor. A real cleaner leaves only some of these states. Returns how many records remain.
-static size_t compact(struct walk *w, bool all)
-{
-    struct buf *log = &w->rig.logs[w->partition], next = {0};
-    size_t n, kept = 0;
-    struct stored *records = read_log(buf_slice(log), &n);
-    for (struct stored *r = records; r < records + n; r++) {
-        bool has_successor = false, has_predecessor = false;
-        for (const struct stored *x = records; x < records + n && !has_successor; x++) {
-            bool is_same = x != r && x->is_kept && slice_eq(x->key, r->key);
-            has_successor = is_same && x > r;
-            has_predecessor = has_predecessor || is_same;
-        }
-        r->is_kept =
-            !(has_successor || (!r->value.p && !has_predecessor)) || (!all && chance(w, 4));
-        if (r->is_kept) {
-            struct kbatch_builder m;
-            kbatch_begin(&m, &next, 0, 0);
-            kbatch_put(&m, r->key, r->value, 0);
-            kbatch_end(&m);
-            kbatch_assign_offset(next.p + m.at, r->offset, 0);
-            kept++;
-        }
-    }
-    mem_free(records);
-    buf_fini(log);
-    *log = next;
-    return kept;
-}
-
 static int compare_members(const void *a, const void *b)
 {
     const struct consumer_group_describe_response_member *x = a, *y = b;
@@ -260,7 +205,7 @@ static void compact_and_move(struct walk *w)
     struct buf before = {0}, after = {0};
     describe(w, &before);
     kgroup_rig_unload(&w->rig, w->partition);
-    compact(w, chance(w, 4));
+    kgroup_rig_compact(&w->rig, w->partition, chance(w, 4) ? NULL : &w->rng);
     kgroup_rig_load(&w->rig, w->partition);
     describe(w, &after);
     if (!slice_eq(buf_slice(&before), buf_slice(&after))) {
@@ -269,24 +214,6 @@ static void compact_and_move(struct walk *w)
     }
     buf_fini(&before);
     buf_fini(&after);
-}
-
-// A write that fails is in the log or not. If the coordinator has moved, so are all behind it.
-static void fail_write(struct walk *w)
-{
-    struct kgroup_rig *r = &w->rig;
-    if (chance(w, 2)) {
-        kgroup_rig_unload(r, w->partition);
-        for (size_t kept = rng_below(&w->rng, r->writes_n + 1); r->writes_n; kept -= kept > 0) {
-            kgroup_rig_written(r, kept ? KERR_NONE : KERR_NOT_LEADER_OR_FOLLOWER);
-        }
-        kgroup_rig_load(r, w->partition);
-    } else if (r->writes_n) {
-        if (chance(w, 2)) {
-            kgroup_rig_append(r);
-        }
-        kgroup_rig_written(r, KERR_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
-    }
 }
 
 // ---- the walk
@@ -311,7 +238,7 @@ static void disturb(struct walk *w, struct client *c)
     } else if (what < 74) {
         change_topic(w, (int)rng_below(&w->rng, TOPICS));
     } else if (what < 88) {
-        fail_write(w);
+        kgroup_rig_fail_write(&w->rig, w->partition, &w->rng);
     } else if (what < 92) {
         compact_and_move(w);
     } else if (what < 96) {
@@ -409,7 +336,7 @@ static void walk(struct walk *w, uint64_t seed)
     w->rig.hold_writes = false;
     kgroup_rig_reload(&w->rig); // a commit that has failed may be only in the log
     kgroup_rig_pass(&w->rig, 4 * set.retention_ms);
-    assert_int_equal(compact(w, true), 0);
+    assert_int_equal(kgroup_rig_compact(&w->rig, w->partition, NULL), 0);
     assert_int_equal(w->rig.asks_open, 0);
     kgroup_rig_close(&w->rig);
 }
