@@ -152,7 +152,8 @@ struct kcatalog_list kcatalog_list_new(struct kcatalog *all, const struct slice 
             continue;
         }
         t->mark = all->mark;
-        is_sorted = is_sorted && (!i || kname_compare(names[i - 1], names[i]) < 0);
+        is_sorted =
+            is_sorted && (!list.n || kname_compare(list.of[list.n - 1]->name.name, names[i]) < 0);
         list.of[list.n++] = t;
     }
     if (!is_sorted) {

@@ -124,12 +124,13 @@ static struct kask *beat(struct walk *w, struct client *c, int32_t epoch)
     struct arena mem = {0};
     struct streams_group_heartbeat_request q = {GROUP, slice_str(c->id), epoch,
                                                 .rebalance_timeout_ms = -1};
+    struct streams_endpoint endpoint = {slice_str(c->process), 80};
     q.instance_id = *c->instance ? slice_str(c->instance) : SLICE_NULL;
     if (!epoch) {
         q.rebalance_timeout_ms = 2 * TIMEOUT_MS;
         q.process_id = slice_str(c->process);
         q.topology = ktopology_of_text(TOPOLOGY, &mem);
-        q.user_endpoint = &(struct streams_endpoint){q.process_id, 80};
+        q.user_endpoint = &endpoint;
     }
     if (!epoch || c->must_report) {
         kassignment_report(assignment_of(c->owned, &mem), &q);

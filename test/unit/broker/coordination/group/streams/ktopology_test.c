@@ -47,6 +47,7 @@ static void test_plans(void **state)
         const char *topology, *topics, *result; // its start
     } cases[] = {
         {"a b", "a:2 b:5", "tasks 5"},
+        {"a c a b", "a:1 b:2 c:1", "tasks 2"}, // sorted but for a name that comes twice
         {"a b; c d e", "b:1", "1 Source topics a, c, d and 1 additional topics are missing."},
         {"a >r; <r +log", "a:3", "create log:3 r:3"},
         {"a >r; <r +log", "a:3 r:3 log:3", "tasks 3 3"},
