@@ -124,6 +124,9 @@ const char *kclaims_groups(const json_t *claims, const struct kclaim_path *path,
 {
     struct collection c = {arena_alloc(mem, KLIMIT_TOKEN_GROUPS * sizeof(*c.names)), .mem = mem};
     struct buf all = {0};
+    if (path->name && json_object_get(json_object_get(claims, "_claim_names"), path->name)) {
+        return "the token only points to its groups (_claim_names), as for a user with too many";
+    }
     collect(&c, claims, path, slice_str(delimiter));
     qsort(c.names, c.n, sizeof(*c.names), compare_names);
     for (size_t i = 0; i < c.n; i++) {

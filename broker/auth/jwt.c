@@ -283,18 +283,22 @@ static bool has_scope(const json_t *claim, struct slice scope)
     return has;
 }
 
+static bool has_scopes(const struct koauth_settings *o, const json_t *claims)
+{
+    bool has = true;
+    for (struct slice rest = slice_str(o->required_scopes); rest.n;) {
+        struct slice scope = slice_cut(&rest, ' ');
+        has &= !scope.n || has_scope(member(claims, o->scope_claim), scope);
+    }
+    return has;
+}
+
 static const char *check_unsigned(const struct koauth_settings *o, const json_t *claims,
                                   struct wall expires, struct wall now)
 {
     int64_t issued_ms;
     if (!read_time(claims, "iat", &issued_ms) && member(claims, "iat")) {
         return "the token has no valid claim iat";
-    }
-    for (struct slice rest = slice_str(o->required_scopes); rest.n;) {
-        struct slice scope = slice_cut(&rest, ' ');
-        if (scope.n && !has_scope(member(claims, o->scope_claim), scope)) {
-            return "the token lacks a scope of unsecuredValidatorRequiredScope";
-        }
     }
     return now.ms >= expires.ms + o->skew_ms ? "the token has expired"
            : now.ms + o->skew_ms < issued_ms ? "the token is not valid yet"
@@ -358,6 +362,10 @@ struct jwt jwt_check(const struct koauth_settings *o, const struct jwks *keys, s
     json_t *claims = object_of(p.claims, mem);
     t.refusal = read_identity(o, claims, &t, mem);
     t.refusal = t.refusal ? t.refusal : check_claims(o, claims, t.expires, now);
+    if (!t.refusal && !has_scopes(o, claims)) {
+        t.refusal = "the token lacks a scope of unsecuredValidatorRequiredScope";
+        t.lacks_scope = true;
+    }
     json_decref(claims);
     return t;
 }
@@ -459,6 +467,11 @@ bool jwt_message_read(struct slice text, struct jwt_message *m, struct arena *me
     }
     m->token = auth;
     return jwt_is_bearer_token(auth);
+}
+
+const char *jwt_error_of(const struct koauth_settings *o, const struct jwt *t)
+{
+    return t->lacks_scope ? o->scope_error : "{\"status\":\"invalid_token\"}";
 }
 
 void jwt_message_put(const struct koauth_settings *o, struct slice token, struct buf *to)

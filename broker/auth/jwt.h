@@ -15,6 +15,7 @@
 struct jwt {
     const char *refusal; // NULL: the token is accepted
     bool lacks_key;      // it is refused, but a newer set of keys may change that
+    bool lacks_scope;    // that is the reason of the refusal
     struct slice user;   // in the arena; null: unknown
     struct slice groups; // in the arena, as in struct kacl_case
     struct wall expires;
@@ -38,4 +39,6 @@ struct jwt_message {
 
 // Extensions are checked for their form, and then ignored. False: the message is malformed.
 must_check bool jwt_message_read(struct slice text, struct jwt_message *m, struct arena *mem);
+// What the client is told about a token that is refused (RFC 7628, 3.2.2).
+const char *jwt_error_of(const struct koauth_settings *o, const struct jwt *t);
 void jwt_message_put(const struct koauth_settings *o, struct slice token, struct buf *to);

@@ -48,7 +48,9 @@ struct koauth_settings {
     int64_t keys_life_ms;                   // after their last fetch
     bool checks_type, ignores_key_use;
 
-    const char *scope_claim, *required_scopes; // only with KOAUTH_UNSIGNED; separated by blanks
+    // Only with KOAUTH_UNSIGNED.
+    const char *scope_claim, *required_scopes; // separated by blanks
+    const char *scope_error;                   // for a client that lacks one
 
     struct koauth_place token; // needed if the node logs in at others on this listener
     const char *extensions;    // of its login: each is key=value and a byte 1

@@ -25,6 +25,16 @@ static enum err refuse(const struct klistener *l, const char *key, const char *r
     return ERR_INVALID;
 }
 
+static const char *scope_error_of(struct ksettings *s, const char *scopes)
+{
+    const char *list = "";
+    for (struct slice rest = slice_str(scopes); rest.n;) {
+        struct slice scope = slice_cut(&rest, ' ');
+        list = arena_fmt(&s->mem, "%s%s%.*s", list, *list && scope.n ? ", " : "", SLICE_ARG(scope));
+    }
+    return arena_fmt(&s->mem, "{\"status\":\"insufficient_scope\", \"scope\":\"[%s]\"}", list);
+}
+
 enum err kunsigned_read_server(struct ksettings *s, const struct klistener *l,
                                struct koauth_settings *o, struct buf *why)
 {
@@ -33,6 +43,7 @@ enum err kunsigned_read_server(struct ksettings *s, const struct klistener *l,
     o->subject_claim = option_or(s, o, VALIDATOR "PrincipalClaimName", "sub");
     o->scope_claim = option_or(s, o, VALIDATOR "ScopeClaimName", "scope");
     o->required_scopes = option_or(s, o, VALIDATOR "RequiredScope", "");
+    o->scope_error = scope_error_of(s, o->required_scopes);
     return slice_number(slice_str(option_or(s, o, skew_key, "0")), INT32_MAX, &o->skew_ms)
                ? ERR_OK
                : refuse(l, skew_key, "must be a whole number, and not negative", why);

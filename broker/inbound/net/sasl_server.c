@@ -16,8 +16,6 @@
 #include "broker/inbound/net/net.h"
 #include "broker/limits.h"
 
-#define INVALID_TOKEN "{\"status\":\"invalid_token\"}"
-
 enum result { MORE, PROVED, REFUSED, WAITS };
 
 static const struct klistener *listener_of(const struct kconn *c)
@@ -347,7 +345,7 @@ static void log_failed_login(struct kconn *c, const char *why)
 
 void klogin_refuse(struct kconn *c, const char *why)
 {
-    if (!c->login.is_token_refused) {
+    if (!c->login.token_error) {
         log_failed_login(c, why);
     }
     c->login.state = KLOGIN_FAILED;
@@ -367,8 +365,8 @@ static int64_t session_ms(const struct kconn *c)
 static struct slice refusal_of(const struct klogin *a)
 {
     if (a->mechanism == KSASL_OAUTHBEARER) {
-        return a->is_token_refused
-                   ? SLICE_LIT(INVALID_TOKEN)
+        return a->token_error
+                   ? slice_str(a->token_error)
                    : SLICE_LIT(
                          "Authentication failed: the message is malformed or names another user");
     }
@@ -538,8 +536,8 @@ static void check_bearer(struct kconn *c)
         a->bearer.token = arena_copy(&a->mem, a->bearer.token);
     } else if (t.refusal) {
         log_failed_login(c, t.refusal);
-        a->is_token_refused = true;
-        conclude(c, MORE, NULL, SLICE_LIT(INVALID_TOKEN));
+        a->token_error = jwt_error_of(listener_of(c)->sasl.oauth, &t);
+        conclude(c, MORE, NULL, slice_str(a->token_error));
     } else if (a->bearer.acts_as.n && !slice_eq(a->bearer.acts_as, a->claimed_user)) {
         conclude(c, REFUSED, "a user cannot act as another one", SLICE_NULL);
     } else {
@@ -564,7 +562,7 @@ static void step_oauth(struct kconn *c, struct slice message)
 {
     struct klogin *a = &c->login;
     a->awaited = NULL;
-    if (a->is_token_refused || !jwt_message_read(message, &a->bearer, &a->mem)) {
+    if (a->token_error || !jwt_message_read(message, &a->bearer, &a->mem)) {
         conclude(c, REFUSED, "its message for OAUTHBEARER is malformed", SLICE_NULL);
     } else {
         check_bearer(c);

@@ -44,8 +44,8 @@ struct klogin {
     struct jwt_message bearer;  // in `mem`
     struct kissuer *awaited;    // what the check of `bearer` has last waited for; NULL: nothing
     bool awaits_old_fetch; // which began before the login, so perhaps before its key was published
-    bool is_token_refused; // the client has been told so, and has to confirm it
-    int64_t token_ms;      // the rest of the token's life; 0: there is no token
+    const char *token_error;  // which the client has been told, and has to confirm; or NULL
+    int64_t token_ms;         // the rest of the token's life; 0: there is no token
     struct krequest *waiting; // the request that has brought the token; NULL if `raw`
 };
 

@@ -55,6 +55,8 @@ def test_a_denial_for_any_group_wins(b, user, groups, topics):
 def test_no_group_is_dropped(b):
     for groups in ([str(i) for i in range(1001)], ["a" * 32000], ["a\nstaff"], [{"id": "guests"}]):
         assert verdict(b.token_port, token(*groups)) == "refused"
+    overage = KEY.token(_claim_names={CLAIM: "src1"})  # of Entra ID
+    assert verdict(b.token_port, overage) == "refused"
     b.wait_logged("too many groups")
 
 

@@ -91,7 +91,7 @@ def table(now):
         ({"groups.claim": "$.realm.roles"},
          [(token(realm={"roles": ["b", " a ", "", 7, "a,b"]}), ["alice", "7", "a", "a,b", "b"]),
           (token(realm={"roles": "c, a b"}), ["alice", "a b", "c"]), (token(), alice),
-          (token(realm={"roles": None}), alice), (token(realm={"roles": {"a": 1}}), None),
+          (token(realm={"roles": None}), alice, None), (token(realm={"roles": {"a": 1}}), None),
           (token(realm={"roles": ["a", "b\n."]}), None, ["alice", "a", "b\n."])]),
         ({"groups.claim": "$.clients.*.roles[*]"},
          [(token(clients={"x": {"roles": ["a"]}, "y": {"roles": ["c"]}, "z": 1}),

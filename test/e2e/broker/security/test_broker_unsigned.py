@@ -28,11 +28,14 @@ def wrong_verdicts(port):
     accepted = [token(), token(iat=MISSING, sub=MISSING, iss="x"), token(iat=now + 30),
                 token(exp=now - 0.5, iat=now - 9.5), token(nbf=now + 300)]
     refused = [token("None"), token("HS256"), token() + "AA", token()[:-1], token(name=MISSING),
-               token(name=7), token(scp=["a"]), token(scp="a b"), token(exp=MISSING),
+               token(name=7), token(exp=MISSING),
                token(exp=now - 61, iat=0), token(iat=now + 300), token(iat="now"),
                token(exp=now - 2, iat=now - 1), Key("k").token(name="ann", scp=["a", "b"])]
-    return [(expected, i) for expected, group in ((True, accepted), (False, refused))
-            for i, text in enumerate(group) if (verdict(port, text) == "accepted") != expected]
+    groups = {"accepted": accepted, "refused": refused,
+              '{"status":"insufficient_scope", "scope":"[a, b]"}': [token(scp=["a"]),
+                                                                    token(scp="a b")]}
+    return [(expected, i, found) for expected, group in groups.items()
+            for i, text in enumerate(group) if (found := verdict(port, text)) != expected]
 
 
 def test_verdicts(tmp_path):

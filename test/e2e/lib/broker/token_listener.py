@@ -36,9 +36,9 @@ def verdict(port, text):
             second = conn.ask("sasl_authenticate", 1, {"auth_bytes": b"\1"})
         except kwire.Closed:
             return "closed"
-        assert (first["auth_bytes"].decode(), second["error_message"]) == (INVALID, INVALID)
-        assert second["error_code"] == FAILED
-        return "refused"
+        error = first["auth_bytes"].decode()
+        assert (second["error_code"], second["error_message"]) == (FAILED, error)
+        return "refused" if error == INVALID else error
 
 
 def settings_of(url, options=""):
