@@ -170,6 +170,25 @@ bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource ty
     return kacl_decide(&c, auth->set->everyone);
 }
 
+bool kauthorizer_denies_a_group(const struct kauth *auth, struct kprincipal who)
+{
+    if (!who.groups.n || kauthorizer_allows_all(auth, who)) {
+        return false;
+    }
+    size_t at = 0;
+    for (const struct kname *x; (x = knames_next(&auth->meta->entities.table, &at));) {
+        const struct kentity *e = (const struct kentity *)x;
+        for (int32_t i = 0; i < e->acls_n; i++) {
+            struct slice group = kacl_group_of(e->acls[i].principal);
+            if (e->acls[i].permission == KACL_DENY && group.n &&
+                kacl_has_group(who.groups, group)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 // Kafka: Authorizer.authorizeByResourceType(). With allow.everyone.if.no.acl.found, the result
 // depends on the ACLs of the name that it tries first.
 bool kauthorize_any_write(struct kauth *auth, struct kprincipal who)

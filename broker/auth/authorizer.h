@@ -48,5 +48,7 @@ bool kauthorizer_is_super(const struct kauth *auth, const char *user); // by sup
 bool kauthorizer_allows_all(const struct kauth *auth, struct kprincipal who);
 bool kauthorize(struct kauth *auth, struct kprincipal who, enum kacl_resource type,
                 struct slice name, enum kacl_operation operation);
+// Whether an ACL denies anything to one of the principal's groups. It reads all ACLs.
+bool kauthorizer_denies_a_group(const struct kauth *auth, struct kprincipal who);
 // Whether the ACLs allow the principal to write to at least one topic.
 bool kauthorize_any_write(struct kauth *auth, struct kprincipal who);

@@ -211,6 +211,14 @@ void kserve_create_delegation_token(struct khandlers *h, struct krequest *r)
     struct creation *c = arena_alloc(&r->mem, sizeof(*c));
     *c = (struct creation){r, wanted_token(r)};
     kaudit_expect(r);
+    if (may_ask(r) && kauthorizer_denies_a_group(h->auth, krequest_principal(r))) {
+        log_some(&h->env->log, LOG_WARN, LOG_MANY, 0,
+                 "User:%s gets no delegation token: it would escape an ACL that denies one of her "
+                 "groups",
+                 krequest_user(r));
+        respond_created(c, KERR_DELEGATION_TOKEN_AUTHORIZATION_FAILED);
+        return;
+    }
     if (may_ask(r) && krules_of(h->meta)->forwards_admin) {
         krequest_forward(r, on_created_by_kafka, c);
         return;

@@ -2,10 +2,12 @@
 """ACLs for the groups that a token names."""
 import kwire
 import pytest
+from cluster import Cluster
 from console_client import Browser
 from harness import free_port, poll_until
-from issuer import Key, key_set
+from issuer import AUDIENCE, NAME, Key, key_set
 from kshell import Shell
+from logins import is_admitted
 from token_listener import MODULE, log_in, message, serving, verdict
 
 KEY = Key("k")
@@ -23,7 +25,7 @@ def broker(tmp_path_factory):
     with serving(folder, f"file:{folder}/keys", sasl_oauthbearer_groups_claim_name=CLAIM,
                  super_users="User:ANONYMOUS;User:root;Group:staff", console_access="all",
                  authorizer_class_name="kafka.security.authorizer.AclAuthorizer",
-                 console_listener=f"http://127.0.0.1:{port}") as b:
+                 delegation_token_secret_key="key", console_listener=f"http://127.0.0.1:{port}") as b:
         b.console_port, b.sh = port, Shell(b.address)
         for topic in ("open", "secret"):
             b.sh.ok("topic", "create", topic)
@@ -68,6 +70,13 @@ def test_a_new_token_replaces_the_groups(b):
             assert visible(conn) == topics
 
 
+@pytest.mark.parametrize("groups, error", [(["staff"], 0), (["staff", "guests"], 65)])
+def test_no_delegation_token_escapes_a_denial(b, groups, error):
+    with kwire.Conn(b.token_port) as conn:
+        log_in(conn, message(token(*groups, sub="ben")))
+        assert conn.ask("create_delegation_token", 2, {"renewers": []})["error_code"] == error
+
+
 def test_a_pattern_finds_what_the_groups_may_describe(b):
     def joins():
         b.ask("find_coordinator", 0, key="g")
@@ -101,6 +110,28 @@ def test_the_console(b):
         assert "You would lose" in staff.post("change-acls", **change)["warnings"][0]
     assert staff.post("change-acls", **acl("add", "Deny", "Group:none")) == {"warnings": []}
     assert staff.status("POST", "change-acls", **acl("add", "Allow", "Group:")) == 400
+
+
+def test_a_group_admits_nodes_to_the_controller(tmp_path):
+    (tmp_path / "keys").write_text(key_set([KEY]))
+    (tmp_path / "token").write_text(token(sub="node"))
+    with Cluster(tmp_path, ["broker,controller"]) as c:
+        c.set({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+               "sasl.enabled.mechanisms": "OAUTHBEARER", "super.users": "User:ANONYMOUS",
+               "sasl.mechanism.controller.protocol": "OAUTHBEARER",
+               "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+               "sasl.oauthbearer.jwks.endpoint.url": f"file:{tmp_path}/keys",
+               "sasl.oauthbearer.token.endpoint.url": f"file:{tmp_path}/token",
+               "sasl.oauthbearer.expected.issuer": NAME,
+               "sasl.oauthbearer.groups.claim.name": CLAIM,
+               "sasl.oauthbearer.expected.audience": AUDIENCE})
+        node = c.nodes[0].launch().wait_ready()
+        Shell(node.address).ok("acl", "create", "--allow-principal", "Group:nodes", "--cluster",
+                               "--deny-principal", "Group:retired", "--operation", "ClusterAction")
+        for groups, expected in ((["nodes"], True), (["nodes", "retired"], False), ([], False)):
+            with kwire.Conn(node.controller_port) as conn:
+                log_in(conn, message(token(*groups)))
+                assert is_admitted(conn) == expected
 
 
 def test_the_shell_warns_of_a_denial_for_a_group(b, tmp_path):
