@@ -104,7 +104,8 @@ static void test_answers_say_so(void **state)
     struct fake_conn *is = &r->f->net.conns[c];
     assert_true(is->paused);
     int32_t ms = (int32_t)be32_get(is->sent.p + is->read + 8);
-    assert_in_range(ms, 10000, 11000); // 20000 bytes, of which 10000 are free
+    assert_in_range(ms, 10000, 11000);          // 20000 bytes, of which 10000 are free
+    assert_true(is->sent.n - is->read > 20000); // Kafka would never send this batch.
     is->read = is->sent.n;
     krig_free(&r);
 }
