@@ -101,9 +101,11 @@ void kdelegation_on_metadata(struct kauth *auth, const struct kmetadata_delta *d
 struct slice kdelegation_new_id(struct kauth *auth, struct arena *mem)
 {
     char nonce[DIGEST_NONCE], *text = arena_alloc(mem, KID_TEXT + 1);
-    uint8_t id[16];
+    uint8_t id[DIGEST_NONCE]; // its first 16 bytes count
+    size_t n;
     kauth_nonce(auth, nonce);
-    memcpy(id, base64_bytes(slice_of(nonce, sizeof(nonce)), mem).p, sizeof(id));
+    bool ok = base64_decode(id, &n, slice_of(nonce, sizeof(nonce)));
+    must(ok);
     id[0] &= 0x7f;
     kid_fmt(id, text);
     return slice_str(text);
