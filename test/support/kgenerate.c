@@ -20,6 +20,9 @@ enum { BOMBS_MAX = 8 };        // in one request, so that the search does not cr
 // How the elements of a huge array differ.
 enum variety { SAME, NUMBERED, RANDOM, VARIETIES };
 
+// The fields of a StreamsGroupHeartbeat must agree, which random ones hardly ever do.
+enum streams_beat { ANY_BEAT, JOINS, STAYS, STREAMS_BEATS };
+
 struct maker {
     struct kgenerate *g;
     struct buf *b;
@@ -32,6 +35,7 @@ struct maker {
     int32_t bombs;      // so far
     int32_t number;     // of the present element of a huge array; -1: outside, or not NUMBERED
     int32_t items_left; // for huge arrays
+    enum streams_beat beat;
 };
 
 static size_t below(struct maker *m, size_t n)
@@ -127,8 +131,10 @@ static const struct {
     {"share_group_offsets_request.group_id", {"s", "s", "h"}},
     {"share_group_offsets_request_group.group_id", {"s", "s", "h"}},
     {"share_group_describe_request.group_ids", {"s", "s", "h"}},
+    {"streams_group_heartbeat_request.group_id", {"k", "l", "m", "h"}},
+    {"streams_group_describe_request.group_ids", {"k", "l", "m", "h"}},
     {"group_id", {"g", "g", "h"}},
-    {".groups", {"g", "g", "h", "s"}},
+    {".groups", {"g", "g", "h", "s", "k"}},
     {"transactional_id", {"x", "x", "y"}},
     {"coordinator", {"g", "x"}},
     {"server_assignor", {"range", "uniform"}},
@@ -422,8 +428,37 @@ static bool holds(const struct kmsg_field *f, const struct kmsg_field *inner)
     return false;
 }
 
+// Returns false if the field may have any value.
+static bool put_agreeing(struct maker *m, const struct kmsg_field *f)
+{
+    bool joins = m->beat == JOINS;
+    if (strcmp(f->name, "member_id") == 0) {
+        put_bytes(m, slice_of(&"abc"[below(m, 3)], 1), true);
+    } else if (strcmp(f->name, "member_epoch") == 0) {
+        buf_put_i32(m->b, joins ? 0 : (int32_t)below(m, 6) - 1);
+    } else if (strcmp(f->name, "topology") == 0) {
+        buf_put_u8(m->b, joins ? 1 : 0xff);
+        if (joins) {
+            put_struct(m, f->type);
+        }
+    } else if (strcmp(f->name, "partitions") == 0 && !f->many) {
+        buf_put_i32(m->b, 0);
+    } else if (strstr(f->name, "_tasks") || strstr(f->name, "regex") ||
+               (strstr(f->name, "partition_") && f->many && f != m->huge[0] && below(m, 4))) {
+        put_length(m, 0, false);
+    } else if (strstr(f->name, "name") && f != m->long_text && m->number < 0) {
+        put_bytes(m, below(m, 2) ? SLICE_LIT("t") : SLICE_LIT("changelog"), true);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static void put_field(struct maker *m, const struct kmsg_struct *type, const struct kmsg_field *f)
 {
+    if (m->beat && put_agreeing(m, f)) {
+        return;
+    }
     const struct meaning own = *meaning_of(type, f), *is = &own; // the cache may change below
     if (f->maybe) {
         bool is_there = below(m, 2);
@@ -525,6 +560,9 @@ void kgenerate_request(struct kgenerate *g, const struct kapi *api, int16_t vers
     static uint8_t long_client[INT16_MAX];
     struct maker m = {.g = g, .b = frame, .form = kapi_request_form(api, version), .number = -1};
     choose_shape(&m);
+    if (api->key == KAPI_streams_group_heartbeat) {
+        m.beat = (enum streams_beat)below(&m, STREAMS_BEATS);
+    }
     size_t at = frame->n;
     memset(long_client, (int)below(&m, 256), sizeof(long_client));
     struct slice clients[] = {SLICE_NULL, slice_of(long_client, sizeof(long_client))};

@@ -470,6 +470,7 @@ static void open_world(struct world *w, uint64_t seed)
     commit_offsets(w, conn);
     open_queue(w, conn);
     open_consumer_group(w, conn);
+    krig_feature(w->r, KFEATURE_STREAMS, 1);
     assert_non_null(ask(w, conn, KAPI_init_producer_id, 1,
                         &(struct init_producer_id_request){.transactional_id = SLICE_LIT("x"),
                                                            .transaction_timeout_ms = 900000}));
@@ -492,10 +493,15 @@ static void close_world(struct world *w)
 static const struct kroute *pick_route(struct world *w)
 {
     // These have most states, so they come more often.
-    static const int16_t keys[] = {KAPI_produce,       KAPI_fetch,
-                                   KAPI_join_group,    KAPI_sync_group,
-                                   KAPI_offset_commit, KAPI_add_partitions_to_txn,
-                                   KAPI_share_fetch,   KAPI_consumer_group_heartbeat};
+    static const int16_t keys[] = {KAPI_produce,
+                                   KAPI_fetch,
+                                   KAPI_join_group,
+                                   KAPI_sync_group,
+                                   KAPI_offset_commit,
+                                   KAPI_add_partitions_to_txn,
+                                   KAPI_share_fetch,
+                                   KAPI_consumer_group_heartbeat,
+                                   KAPI_streams_group_heartbeat};
     size_t n = kroutes_n;
     size_t i = (size_t)rng_below(&w->g.rng, n + 3 * sizeof(keys) / sizeof(*keys));
     if (i >= n) {

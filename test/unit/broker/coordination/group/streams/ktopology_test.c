@@ -54,8 +54,8 @@ static void test_plans(void **state)
         {"a >r; <r:7 +log", "a:3", "create log:7 r:7"},
         {"<s +log; <r >s; a >r", "a:4", "create log:4 r:4 s:4"},
         {"a >r; b >r; <r", "a:2 b:6", "create r:2"},
-        // Kafka visits the subtopology 11 before 0.
-        {"a >r; <r; a; a; a; a; a; a; a; a; a; b >r", "a:2 b:6", "create r:6"},
+        // Kafka visits the subtopology 11 before 1.
+        {"<r; a >r; a; a; a; a; a; a; a; a; a; b >r", "a:2 b:6", "create r:6"},
         {"a >r; b <r = +log", "a:2 b:6", "create log:6 r:6"},
         {"a >r; b >s; <r <s =", "a:2 b:6", "create r:6 s:6"},
         {"a >r; b >s; <r:3 <s =", "a:2 b:6", "create r:3 s:3"},
