@@ -131,7 +131,7 @@ def test_a_node_has_the_keys_and_defaults_of_kafka_4(tmp_path):
         if entry and entry["config_source"] == DEFAULT and key not in DERIVED:
             value = entry["value"]
             found = TYPES[entry["config_type"]], "null" if value is None else value
-            wanted = kind, default.removesuffix(",streams")  # there are no streams groups
+            wanted = kind, default
             wrong += [(key, found, wanted)] * (found != wanted)
         wrong += [key] * (not entry)
     assert not wrong, wrong

@@ -102,7 +102,8 @@ def reeve_format(node, *options):
 @pytest.mark.parametrize(("options", "levels"), [
     (["-r", "3.9"], {}),
     (["--release-version", "4.0-IV1"], {GROUP: 1}),
-    (["-r", "4.0.1", "--feature", f"{GROUP}=0", "-f", "streams.version=1"], {TXN: 2}),
+    (["-r", "4.0.1", "--feature", f"{GROUP}=0", "-f", "streams.version=1"],
+     {TXN: 2, "streams.version": 1}),
     (["-f", f"{TXN}=1", "-f", "metadata.version=21"], {TXN: 1})])
 def test_a_format_chooses_the_first_levels(tmp_path, options, levels):
     with Cluster(tmp_path, ["broker,controller"]) as c:

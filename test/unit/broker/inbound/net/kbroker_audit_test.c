@@ -87,6 +87,8 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                                   "share_acknowledge",
                                                   "share_group_heartbeat",
                                                   "consumer_group_heartbeat",
+                                                  "streams_group_heartbeat",
+                                                  "streams_group_topology_description_update",
                                                   NULL};
     static const char *const of_nodes[] = {"leader_and_isr",
                                            "stop_replica",
