@@ -10,7 +10,7 @@ import administer
 import features
 import kwire
 import pytest
-from administer import acl_entry
+from administer import acl_entry, configure
 from brokers import kcat
 from cluster import KRAFT, Cluster
 from harness import freeze
@@ -54,12 +54,12 @@ def describe(node):
     """What must be the same under both programs."""
     configs = node.ask("describe_configs", 1, resources=[
         {"resource_type": kind, "resource_name": name, "configuration_keys": None}
-        for kind, name in [(2, "t"), (4, ""), (4, "1")]])["results"]
+        for kind, name in [(2, "t"), (4, ""), (4, "1"), (16, "a/b")]])["results"]
     return ordered({
         "topics": {t["name"]: [t["topic_id"], len(t["partitions"])]
                    for t in node.ask("metadata", 12, topics=None)["topics"]},
         "configs": [(c["name"], c["value"], c["config_source"])
-                    for r in configs for c in r["configs"] if c["config_source"] <= 3],
+                    for r in configs for c in r["configs"] if c["config_source"] in (1, 2, 3, 7)],
         "acls": node.ask("describe_acls", 1, resource_type_filter=1, resource_name_filter=None,
                          pattern_type_filter=1, principal_filter=None, host_filter=None,
                          operation=1, permission_type=1)["resources"],
@@ -80,6 +80,7 @@ def add_entities(node):
     node.ask("incremental_alter_configs", 1, resources=[
         {"resource_type": 4, "resource_name": name, "configs": [{"name": key, "value": "2000000"}]}
         for name, key in [("", "log.segment.bytes"), ("1", "message.max.bytes")]])
+    assert configure(node.port, 16, "a/b", "interval.ms", "60000") == "NONE"
 
 
 def producer_id(c, node, name):

@@ -12,11 +12,13 @@ import kwire
 import pytest
 import releases
 import znodes
+from administer import configure, settings
 from brokers import BIN, kcat
 from cluster import Cluster
 from harness import poll_until
 from kafka_env import LAUNCHER
 from kcat_steps import consume, wait_in_sync
+from kclient import CLIENT_METRICS
 from kshell import NO, Shell
 from stream import Stream
 from znodes import check_znodes
@@ -121,6 +123,7 @@ def moving(folder, server, keys=None):
 
 
 def there_and_back(m, snapshot):
+    assert configure(m.nodes[0].port, CLIENT_METRICS, "all", "metrics", "*") == "NONE"
     m.roll(m.both)
     before = m.count("registered as broker"), m.count("controller of the cluster")
     m.run("in", says="all running brokers use them")
@@ -136,6 +139,7 @@ def there_and_back(m, snapshot):
     m.works()
     m.roll(m.outside)
     m.works()
+    assert settings(m.nodes[1].port, CLIENT_METRICS, "all")["metrics"] == "*"
 
 
 @pytest.mark.parametrize("kind, path", [
