@@ -58,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     struct kseries all;
-    struct ksource sources[2] = {0};
+    struct kseries_source sources[2] = {0};
     struct buf page = {0};
     kseries_init(&all, 1, BYTES);
     for (int i = 0; i < 4; i++) {

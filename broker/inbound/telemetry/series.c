@@ -23,7 +23,7 @@ struct kseries_one {
     struct kname key; // first: the family's name, a NUL, and the labels of the attributes
     LIST_ENTRY(kseries_one) of_family, of_source;
     struct kseries_family *family;
-    struct ksource *source;
+    struct kseries_source *source;
     double value;
     uint64_t push; // the last one of the source that had it
     bool is_counter;
@@ -47,7 +47,7 @@ void kseries_fini(struct kseries *s)
 
 // A series counts with its line in a page, which is longer than its key, and with the slots of the
 // tables. It pays for a family, too, because a client can give each series a name of its own.
-static size_t cost_of(const struct ksource *source, struct slice key)
+static size_t cost_of(const struct kseries_source *source, struct slice key)
 {
     return sizeof(struct kseries_one) + sizeof(struct kseries_family) + source->labels.n + key.n +
            strlen((const char *)key.p);
@@ -67,7 +67,7 @@ static struct kseries_family *family_of(struct kseries *s, struct slice name)
 }
 
 // NULL: there is no room.
-static struct kseries_one *add(struct kseries *s, struct ksource *source, struct slice key)
+static struct kseries_one *add(struct kseries *s, struct kseries_source *source, struct slice key)
 {
     size_t cost = cost_of(source, key);
     if (s->bytes + cost > s->bytes_max || source->bytes + cost > KLIMIT_TELEMETRY_CLIENT_BYTES) {
@@ -118,7 +118,7 @@ static void drop(struct kseries *s, struct kseries_one *x)
     }
 }
 
-static void drop_stale(struct kseries *s, struct ksource *source)
+static void drop_stale(struct kseries *s, struct kseries_source *source)
 {
     for (struct kseries_one *x = LIST_FIRST(&source->all), *next; x; x = next) {
         next = LIST_NEXT(x, of_source);
@@ -128,18 +128,18 @@ static void drop_stale(struct kseries *s, struct ksource *source)
     }
 }
 
-void kseries_clear(struct kseries *s, struct ksource *source)
+void kseries_clear(struct kseries *s, struct kseries_source *source)
 {
     source->pushes++;
     drop_stale(s, source);
     knames_fini(&source->by_key);
     ktext_drop(&source->labels);
-    *source = (struct ksource){0};
+    *source = (struct kseries_source){0};
 }
 
 // ---- a push
 
-static void put_value(struct kseries *s, struct ksource *source, struct slice key,
+static void put_value(struct kseries *s, struct kseries_source *source, struct slice key,
                       const struct kotlp_point *p)
 {
     struct kseries_one *x = (struct kseries_one *)knames_get(&source->by_key, key);
@@ -159,7 +159,7 @@ static void put_value(struct kseries *s, struct ksource *source, struct slice ke
     }
 }
 
-static void put_info(struct kseries *s, struct ksource *source, struct slice details,
+static void put_info(struct kseries *s, struct kseries_source *source, struct slice details,
                      struct kotlp_attributes resource, struct buf *key)
 {
     buf_put(key, INFO, sizeof(INFO));
@@ -176,7 +176,7 @@ static bool spell_key(const struct kotlp_point *p, struct buf *key)
     return has_name && kspell_attributes(p->attributes, key);
 }
 
-void kseries_put(struct kseries *s, struct ksource *source, struct kpusher who,
+void kseries_put(struct kseries *s, struct kseries_source *source, struct kpusher who,
                  const struct kotlp_metrics *m)
 {
     struct buf key = {0};

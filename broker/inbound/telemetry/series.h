@@ -19,7 +19,7 @@
 enum kdrop { KDROP_LIMIT, KDROP_INVALID, KDROP_UNSUPPORTED, KDROP_UNSUBSCRIBED, KDROPS };
 
 // A zeroed struct is valid and empty.
-struct ksource {
+struct kseries_source {
     struct slice labels; // which tell it from all other sources
     struct knames by_key;
     LIST_HEAD(, kseries_one) all;
@@ -49,9 +49,9 @@ void kseries_init(struct kseries *s, uint64_t seed, size_t bytes_max);
 void kseries_fini(struct kseries *s); // All sources have been cleared.
 
 // Replaces the series of the source with the points. A delta is added to the value before it.
-void kseries_put(struct kseries *s, struct ksource *source, struct kpusher who,
+void kseries_put(struct kseries *s, struct kseries_source *source, struct kpusher who,
                  const struct kotlp_metrics *m);
-void kseries_clear(struct kseries *s, struct ksource *source);
+void kseries_clear(struct kseries *s, struct kseries_source *source);
 
 // Appends about `bytes` of the page. True: that was its end, and the next call begins anew.
 bool kseries_write(struct kseries *s, struct prom *to, size_t bytes);

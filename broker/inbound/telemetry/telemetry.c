@@ -27,7 +27,7 @@ struct kinstance {
     // The earliest times for the next request of each kind.
     struct mono next_subscribe, next_push;
     bool has_terminated;
-    struct ksource source;
+    struct kseries_source source;
 };
 
 // One request.
