@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/log_rate.h"
+#include "base/slice_text.h"
 
 #define ALL_METRICS "*"
 
@@ -77,6 +78,20 @@ static void make_distinct(struct koffer *o)
     o->prefixes_n = n;
 }
 
+// librdkafka 2.5.0 aborts its process if it has none of the metrics (its issue 4833).
+static bool cannot_take_prefixes(const struct slice client[KSELECTORS])
+{
+    struct slice name = client[KSELECT_SOFTWARE_NAME], version = client[KSELECT_SOFTWARE_VERSION];
+    return (slice_eq_str(name, "librdkafka") ||
+            slice_has_prefix(name, SLICE_LIT("confluent-kafka-"))) &&
+           (slice_eq_str(version, "2.5.0") || slice_ends_with(version, "-2.5.0"));
+}
+
+static bool wants_all(const struct koffer *o)
+{
+    return o->prefixes_n == 1 && slice_eq_str(o->prefixes[0], ALL_METRICS);
+}
+
 static int32_t id_of(const struct koffer *o, struct slice instance_id)
 {
     uint32_t sum = hash_crc32((uint32_t)o->interval_ms, instance_id);
@@ -109,6 +124,9 @@ struct koffer koffer_for(struct koffers *all, const struct kmetadata *meta,
         }
     }
     make_distinct(&o);
+    if (!wants_all(&o) && cannot_take_prefixes(client)) {
+        o.prefixes_n = 0;
+    }
     o.id = id_of(&o, client[KSELECT_INSTANCE_ID]);
     return o;
 }
@@ -120,5 +138,5 @@ bool koffer_wants(const struct koffer *o, struct slice metric)
             return true;
         }
     }
-    return o->prefixes_n == 1 && slice_eq_str(o->prefixes[0], ALL_METRICS);
+    return wants_all(o);
 }

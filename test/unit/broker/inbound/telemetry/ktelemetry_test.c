@@ -279,6 +279,22 @@ static void test_an_instance_belongs_to_its_user(void **state)
     assert_int_equal(push(x, q), 0);
 }
 
+static void test_old_releases_of_librdkafka_are_unharmed(void **state)
+{
+    struct rig *x = *state;
+    krig_ask(x->r, x->conn, KAPI_api_versions, 3, 1,
+             &(struct api_versions_request){.client_software_name = S("confluent-kafka-python"),
+                                            .client_software_version = S("2.5.0-rdkafka-2.5.0")});
+    krig_answer(x->r, x->conn, KAPI_api_versions, 3, 1);
+    struct push_telemetry_request without_metrics = new_client(x);
+    krig_ask(x->r, x->conn, KAPI_push_telemetry, 0, 2, &without_metrics);
+    const struct push_telemetry_response *a = krig_answer(x->r, x->conn, KAPI_push_telemetry, 0, 2);
+    assert_int_equal(a->error_code, 0);
+    assert_int_equal(ask(x, (struct kmsg_uuid){0})->requested_metrics_n, 1);
+    subscribe(x, "client-metrics/all", "org.apache.kafka.producer.", "", "1000");
+    assert_int_equal(ask(x, (struct kmsg_uuid){0})->requested_metrics_n, 0);
+}
+
 // ---- the page
 
 static void test_deltas_add_up_and_absent_series_go(void **state)
@@ -398,6 +414,7 @@ int main(void)
         TEST(test_a_forgotten_client_goes_on),
         TEST(test_codecs_and_sizes),
         TEST(test_an_instance_belongs_to_its_user),
+        TEST(test_old_releases_of_librdkafka_are_unharmed),
         TEST(test_deltas_add_up_and_absent_series_go),
         TEST(test_a_client_forges_nothing),
         TEST(test_a_page_in_parts_has_nothing_twice),
