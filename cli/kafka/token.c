@@ -17,7 +17,8 @@ static const struct {
     {KERR_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
      "this needs a login with SASL or a client certificate, and a token is not enough"},
     {KERR_DELEGATION_TOKEN_AUTHORIZATION_FAILED,
-     "a token for another user needs an ACL that allows CreateTokens on that user"},
+     "a token for another user needs CreateTokens on that user, and no ACL may deny anything to "
+     "the caller's groups"},
     {KERR_DELEGATION_TOKEN_NOT_FOUND,
      "the token has just been removed, or the nodes differ in delegation.token.secret.key"},
     {KERR_DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and renewers may do this"},

@@ -43,7 +43,11 @@ static const struct example {
     {KCOMMON_TOKEN_LIFETIME, {B, B, B}, {9, NO, 5}, 5, "of these the cluster takes 5"},
     {KCOMMON_TOKEN_KEY, {C, B, B}, {NO, 7, 7}, NO, ""},
     {KCOMMON_TOKEN_KEY, {B, B, B}, {NO, 0, 0}, NO, ""}, // an earlier release
-    {KCOMMON_TOKEN_KEY, {B, B | C, C}, {NO, 7, 7}, NO, "that ignores it (node 0), one with the hash"},
+    {KCOMMON_TOKEN_KEY,
+     {B, B | C, C},
+     {NO, 7, 7},
+     NO,
+     "that ignores it (node 0), one with the hash"},
     {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {5, 5, 9}, NO, ": 5 (nodes 0, 1), 9 (node 2)"},
     {KCOMMON_OFFSETS_MINUTES, {B, B, B}, {NO, 5, 5}, NO, ""}, // an earlier release
     {KCOMMON_RETENTION_MS, {C, B, B}, {NO, 5, 5}, NO, ""},
