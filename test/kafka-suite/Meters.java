@@ -17,6 +17,7 @@ import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 class Meters {
     static final String LISTENER = "metrics";
     static final String THROTTLE_TIME = "kafka_server_quota_throttle_time";
+    static final long REUSE_MS = 100;
     static final String UNCLEAN = "leads after an unclean election";
     static final String EXPIRED = "has not authenticated again";
     static final String FAILED_LOGIN = " refused 127.0.0.1 on listener ";
@@ -45,15 +46,32 @@ class Meters {
 
     /** The samples of a metric that have all these labels. */
     static DoubleStream samples(Node node, String metric, Map<String, String> labels) {
+        return page(node).stream()
+            .filter(line -> line.startsWith(metric + "{") && labels.entrySet().stream()
+                .allMatch(l -> line.contains(l.getKey() + "=\"" + l.getValue() + "\"")))
+            .mapToDouble(line -> Double.parseDouble(line.replaceAll(".* ", "")));
+    }
+
+    /** The tests of byte rates ask in a busy loop, which must not slow their clients down. */
+    static List<String> page(Node node) {
+        long now = System.currentTimeMillis();
+        if (node.run.test.matches("(User|ClientId).*") && now < node.pageMs + REUSE_MS) {
+            return node.page;
+        }
         String url = "http://127.0.0.1:" + node.cluster.port(node.id, LISTENER) + "/metrics";
-        try (InputStream page = new URL(url).openStream()) {
-            return new String(page.readAllBytes()).lines()
-                .filter(line -> line.startsWith(metric + "{") && labels.entrySet().stream()
-                    .allMatch(l -> line.contains(l.getKey() + "=\"" + l.getValue() + "\"")))
-                .mapToDouble(line -> Double.parseDouble(line.replaceAll(".* ", "")));
+        try (InputStream in = new URL(url).openStream()) {
+            node.page = new String(in.readAllBytes()).lines()
+                .filter(line -> line.startsWith("kafka_")).toList();
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+        node.pageMs = System.currentTimeMillis();
+        return node.page;
+    }
+
+    static long corruptBatches(Node node) {
+        return (long) samples(node, "kafka_network_requestmetrics_errors_total",
+                              Map.of("request", "Produce", "error", "CORRUPT_MESSAGE")).sum();
     }
 
     static int connections(Node node) {
@@ -135,6 +153,9 @@ class Meters {
         add(new MetricName(Meters.class, "ExpiredConnectionsKilledCount"),
             View.standIn(com.yammer.metrics.core.Gauge.class,
                          call -> (double) countInCluster(EXPIRED)));
+        add(new MetricName(Meters.class, "InvalidMessageCrcRecordsPerSec"),
+            View.standIn(Meter.class, call -> Run.current().nodes.stream()
+                .filter(node -> node.settings.isBroker()).mapToLong(Meters::corruptBatches).sum()));
         for (String request : List.of("Produce", "FetchConsumer")) {
             String bean =
                 "kafka.network:type=RequestMetrics,name=ThrottleTimeMs,request=" + request;

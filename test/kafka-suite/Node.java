@@ -26,8 +26,11 @@ class Node {
     ControllerServer controller;
     Store store;
     volatile Process process;
-    volatile boolean hasHadQuotas;
     File file, log;
+    // What Meters has last read.
+    volatile boolean hasHadQuotas;
+    volatile List<String> page;
+    volatile long pageMs;
 
     Node(SharedServer shared) {
         this.shared = shared;

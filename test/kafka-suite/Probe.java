@@ -15,8 +15,10 @@ import org.apache.kafka.common.requests.*;
 
 /** Finds out the state of a node from outside: with Kafka's protocol, and in its files. */
 record Probe(Node node) {
+    static final String CLIENT = "unthrottled-client"; // RequestQuotaTest throttles any other.
+
     static AbstractResponse exchange(Socket socket, AbstractRequest request) throws IOException {
-        RequestHeader header = new RequestHeader(request.apiKey(), request.version(), "shim", 1);
+        RequestHeader header = new RequestHeader(request.apiKey(), request.version(), CLIENT, 1);
         ByteBuffer body = request.serializeWithHeader(header);
         socket.getOutputStream().write(
             ByteBuffer.allocate(4 + body.remaining()).putInt(body.remaining()).put(body).array());
