@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// struct klog_levels: the levels of the loggers of loggers.def, which operators can change until the
-// process ends. A broker and a controller in one process share them, so any thread may use them.
+// struct klog_levels: the levels of the loggers of loggers.def, which operators can change until
+// the process ends. A broker and a controller in one process share them, so any thread may use
+// them.
 #pragma once
 
 #include "base/log.h"

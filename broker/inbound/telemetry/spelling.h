@@ -13,8 +13,8 @@
 bool kspell_name(struct slice name, struct buf *to);
 
 // Appends the attributes as labels, in the order of their keys. A key that the broker or Prometheus
-// sets gets the prefix exported_. False, and nothing is appended: they exceed a limit, two keys have
-// the same spelling, or a value is no text.
+// sets gets the prefix exported_. False, and nothing is appended: they exceed a limit, two keys
+// have the same spelling, or a value is no text.
 bool kspell_attributes(struct kotlp_attributes all, struct buf *to);
 
 // Appends one of the broker's labels. The value is cut at the limit, and has ? for what is no text.

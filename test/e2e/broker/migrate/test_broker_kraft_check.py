@@ -22,7 +22,8 @@ def test_the_commands_remove_the_obstacles(tmp_path):
         c.create("t", [[2]], {"preallocate": "true"})
         c.tool(CONFIGS, "--alter", "--broker", 2, "--add-config",
                "listener.name.plaintext.ssl.client.auth=required,log.retention.ms=99999")
-        c.tool(CONFIGS, "--alter", "--client-metrics", "all", "--add-config", "match=[client_id=(?!x).*]")
+        c.tool(CONFIGS, "--alter", "--client-metrics", "all", "--add-config",
+               "match=[client_id=(?!x).*]")
         c.wait(lambda: "subscription all" in broker.command("--check-config").stderr, "a warning")
         c.stop()
 

@@ -204,6 +204,7 @@ static void test_settings_fit_the_release(void **state)
               "\"remote.log.backup.enable\":\"true\","
               "\"segment.bytes\":\"99\",\"message.format.version\":\"2.8\",\"odd\":\"1\"");
     configure(&r, "groups/a%2Fb", "\"share.auto.offset.reset\":\"earliest\"");
+    configure(&r, "client-metrics/%2E", "\"metrics\":\"*\"");
     put(&r, "/brokers/topics/gone", "{\"partitions\":{\"0\":[1]}}");
     put(&r, "/admin/delete_topics/gone", "");
     assert_int_equal(run_export(&r, 0), ERR_OK);
@@ -211,6 +212,7 @@ static void test_settings_fit_the_release(void **state)
     assert_string_equal(setting(&r, KRAFT_OF_BROKER, "1", "a.password"), "pw");
     assert_string_equal(setting(&r, KRAFT_OF_BROKER, "", "min.insync.replicas"), "2");
     assert_string_equal(setting(&r, KRAFT_OF_GROUP, "a/b", "share.auto.offset.reset"), "earliest");
+    assert_string_equal(setting(&r, KRAFT_OF_CLIENT_METRICS, ".", "metrics"), "*");
     assert_string_equal(setting(&r, KRAFT_OF_TOPIC, "t", "segment.bytes"), "1048576");
     assert_int_equal(kraft_image_resource(&r.x.image, KRAFT_OF_TOPIC, SLICE_LIT("t"))->settings_n,
                      1);
@@ -220,7 +222,7 @@ static void test_settings_fit_the_release(void **state)
     assert_int_equal(run_export(&r, KRAFT_LEVEL_3_9), ERR_OK);
     assert_string_equal(setting(&r, KRAFT_OF_TOPIC, "t", "segment.bytes"), "99");
     assert_string_equal(setting(&r, KRAFT_OF_TOPIC, "t", "message.format.version"), "2.8");
-    assert_int_equal(r.x.image.tables[KRAFT_RESOURCES].n, 2);
+    assert_int_equal(r.x.image.tables[KRAFT_RESOURCES].n, 3);
     r.set.encoder_secret = r.set.encoder_old_secret;
     expect_refusal(&r, 0, "a.password cannot be decrypted");
     end(&r);
