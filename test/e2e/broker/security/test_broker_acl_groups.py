@@ -25,7 +25,8 @@ def broker(tmp_path_factory):
     with serving(folder, f"file:{folder}/keys", sasl_oauthbearer_groups_claim_name=CLAIM,
                  super_users="User:ANONYMOUS;User:root;Group:staff", console_access="all",
                  authorizer_class_name="kafka.security.authorizer.AclAuthorizer",
-                 delegation_token_secret_key="key", console_listener=f"http://127.0.0.1:{port}") as b:
+                 delegation_token_secret_key="key",
+                 console_listener=f"http://127.0.0.1:{port}") as b:
         b.console_port, b.sh = port, Shell(b.address)
         for topic in ("open", "secret"):
             b.sh.ok("topic", "create", topic)

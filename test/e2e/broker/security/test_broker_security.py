@@ -208,7 +208,7 @@ def test_access_rules(tmp_path, ca):
     ("listeners=SSL://:0,PLAINTEXT://:1", "SSL needs a certificate"),
     ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1", "has GSSAPI, and nothing names its principal"),
     ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1 sasl.enabled.mechanisms=OAUTHBEARER",
-     "unsigned tokens are never accepted"),
+     "sasl.oauthbearer.allow.unsigned=true allows"),
     ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1 sasl.enabled.mechanisms=AWS_MSK_IAM",
      "has AWS_MSK_IAM, and this version has GSSAPI, OAUTHBEARER, PLAIN"),
     ("listeners=SASL_PLAINTEXT://:0,PLAINTEXT://:1 sasl.enabled.mechanisms=PLAIN",
