@@ -4,20 +4,17 @@ package suite;
 import com.yammer.metrics.core.*;
 import java.io.*;
 import java.lang.reflect.*;
-import java.net.*;
+import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.stream.DoubleStream;
 import org.apache.kafka.common.metrics.*;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
 /** Kafka's meters, from the nodes' /metrics, or as counts of the events in their logs. */
 class Meters {
-    static final String LISTENER = "metrics";
     static final String THROTTLE_TIME = "kafka_server_quota_throttle_time";
-    static final long REUSE_MS = 100;
     static final String UNCLEAN = "leads after an unclean election";
     static final String EXPIRED = "has not authenticated again";
     static final String FAILED_LOGIN = " refused 127.0.0.1 on listener ";
@@ -44,39 +41,14 @@ class Meters {
         };
     }
 
-    /** The samples of a metric that have all these labels. */
-    static DoubleStream samples(Node node, String metric, Map<String, String> labels) {
-        return page(node).stream()
-            .filter(line -> line.startsWith(metric + "{") && labels.entrySet().stream()
-                .allMatch(l -> line.contains(l.getKey() + "=\"" + l.getValue() + "\"")))
-            .mapToDouble(line -> Double.parseDouble(line.replaceAll(".* ", "")));
-    }
-
-    /** The tests of byte rates ask in a busy loop, which must not slow their clients down. */
-    static List<String> page(Node node) {
-        long now = System.currentTimeMillis();
-        if (node.run.test.matches("(User|ClientId).*") && now < node.pageMs + REUSE_MS) {
-            return node.page;
-        }
-        String url = "http://127.0.0.1:" + node.cluster.port(node.id, LISTENER) + "/metrics";
-        try (InputStream in = new URL(url).openStream()) {
-            node.page = new String(in.readAllBytes()).lines()
-                .filter(line -> line.startsWith("kafka_")).toList();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        node.pageMs = System.currentTimeMillis();
-        return node.page;
-    }
-
     static long corruptBatches(Node node) {
-        return (long) samples(node, "kafka_network_requestmetrics_errors_total",
-                              Map.of("request", "Produce", "error", "CORRUPT_MESSAGE")).sum();
+        return (long) node.page.samples("kafka_network_requestmetrics_errors_total",
+            Map.of("request", "Produce", "error", "CORRUPT_MESSAGE")).sum();
     }
 
     static int connections(Node node) {
-        return (int) samples(node, "kafka_server_socket_server_metrics_connection_count", Map.of())
-            .sum();
+        return (int) node.page
+            .samples("kafka_server_socket_server_metrics_connection_count", Map.of()).sum();
     }
 
     /** The registry of one server. Its map makes up each metric that it is asked for. */
@@ -121,7 +93,7 @@ class Meters {
             "resource", name.group(), "user", name.tags().get("user"),
             "clientId", encode(name.tags().get("client-id"))));
         labels.values().removeIf(String::isEmpty);
-        return samples(node, THROTTLE_TIME, labels).max().orElse(Double.NaN);
+        return node.page.samples(THROTTLE_TIME, labels).max().orElse(Double.NaN);
     }
 
     static String encode(String name) {
@@ -134,7 +106,7 @@ class Meters {
         try {
             node.hasHadQuotas = node.hasHadQuotas || !node.probe.quotas().isEmpty();
             return node.hasHadQuotas
-                || samples(node, THROTTLE_TIME, Map.of()).anyMatch(ms -> ms > 0);
+                || node.page.samples(THROTTLE_TIME, Map.of()).anyMatch(ms -> ms > 0);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -142,7 +114,7 @@ class Meters {
 
     static double throttleTimeInCluster(String resource) {
         return Run.current().cluster.runningBrokers().stream()
-            .flatMapToDouble(node -> samples(node, THROTTLE_TIME, Map.of("resource", resource)))
+            .flatMapToDouble(node -> node.page.samples(THROTTLE_TIME, Map.of("resource", resource)))
             .max().orElse(0);
     }
 

@@ -18,6 +18,7 @@ class Node {
     final Run run = Run.current();
     final Cluster cluster = run.cluster;
     final Probe probe = new Probe(this);
+    final Page page = new Page(this);
     final List<Relay> relays = new ArrayList<>();
     final Map<String, Long> segmentSizes = new TreeMap<>(); // when the process last ended
     final SharedServer shared;
@@ -27,10 +28,7 @@ class Node {
     Store store;
     volatile Process process;
     File file, log;
-    // What Meters has last read.
     volatile boolean hasHadQuotas;
-    volatile List<String> page;
-    volatile long pageMs;
 
     Node(SharedServer shared) {
         this.shared = shared;

@@ -83,7 +83,7 @@ class Settings extends Properties {
             adaptStore();
         }
         put("console.listener", "off");
-        put("metrics.listener", "http://127.0.0.1:" + node.cluster.port(node.id, Meters.LISTENER));
+        put("metrics.listener", node.page.address());
     }
 
     /** Puts a Store in the place of the test's classes for tiered storage. */
@@ -92,6 +92,9 @@ class Settings extends Properties {
         node.store = new Store(node, getProperty(prefix + "dir", "store-" + node.run.hashCode()));
         keySet().removeIf(key -> key.toString().startsWith(prefix)
                                  || key.toString().matches("remote.log.*class.name"));
+        // Kafka has neither a backup nor undelete, which keep the segments that a test deletes.
+        put("remote.log.backup.max.lag.ms", "-1");
+        putIfAbsent("log.segment.delete.delay.ms", "0");
         node.store.keys().forEach((key, value) -> put(prefix + key, value));
     }
 
