@@ -161,8 +161,8 @@ static const char *read_identity(const struct koauth_settings *o, const json_t *
     static const char *const nameless[] = {
         [KOAUTH_KAFKA] =
             "the token has no usable name in the claim of sasl.oauthbearer.sub.claim.name",
-        [KOAUTH_STRIMZI] = "the token has no usable name in the claims of oauth.username.claim and "
-                           "oauth.fallback.username.claim, or else in sub",
+        [KOAUTH_STRIMZI] =
+            "the token has no usable name in sub, or in the claims of oauth.*username.claim",
         [KOAUTH_UNSIGNED] =
             "the token has no usable name in the claim of unsecuredValidatorPrincipalClaimName"};
     if (!claims) {
