@@ -48,6 +48,8 @@ enum {
     // Resources, users or clients that get their first ACL, credential or quota from one request.
     // Kafka's controller takes as many changes. MirrorMaker sends all existing ACLs in each round.
     KLIMIT_NEW_ENTITIES = 10000,
+    // That DescribeUserScramCredentials names. Without names it describes all.
+    KLIMIT_DESCRIBED_USERS = 50000,
     // ACLs with which the filters of DeleteAcls are compared. Each resource that a filter has to
     // look at counts ten times, and a match a hundred times.
     KLIMIT_ACL_COMPARISONS = 10000000,

@@ -239,13 +239,18 @@ static void finish_create(struct kpending *op)
 
 static void create_for(struct kpending *op, int32_t index)
 {
-    if (op->items[index].done) {
-        return;
-    }
+    enum { ACLS_MAX = 20000 }; // more than fit into the znode of a resource
     struct krequest *r = op->owner;
     const struct create_acls_request *q = r->msg;
     const struct creations *c = op->context;
     const struct addition *a = &c->additions[index];
+    if (a->n > ACLS_MAX) {
+        kpending_refuse(op, a->item, KERR_POLICY_VIOLATION, "one resource cannot have %d ACLs",
+                        a->n);
+    }
+    if (a->item->done) {
+        return;
+    }
     struct arena mem = {0};
     struct kcluster_setting *all = arena_alloc(&mem, (size_t)a->n * sizeof(*all));
     for (int32_t k = 0, i = a->first; k < a->n; k++, i = c->next[i]) {

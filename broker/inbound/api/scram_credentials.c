@@ -107,7 +107,10 @@ void kserve_describe_user_scram_credentials(struct khandlers *h, struct krequest
     const struct describe_user_scram_credentials_request *q = r->msg;
     struct describe_user_scram_credentials_response *out =
         krequest_make(r, &kmsg_describe_user_scram_credentials_response, 1);
-    if (q->users_n) {
+    if (q->users_n > KLIMIT_DESCRIBED_USERS) {
+        out->error_code = KERR_INVALID_REQUEST;
+        out->error_message = SLICE_LIT("too many users (" KLIMIT_NAME(DESCRIBED_USERS) ")");
+    } else if (q->users_n) {
         put_named(h, r, out);
     } else {
         put_all(h, r, out);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The audit of requests that change ACLs, users and quotas.
+#include "base/hash.h"
 #include "broker/inbound/net/audit.h"
 #include "broker/metadata/acl.h"
 #include "broker/metadata/metadata.h"
@@ -128,7 +129,9 @@ void kaudit_alter_user_scram_credentials(struct krequest *r,
     for (int32_t i = 0; i < q->upsertions_n; i++) {
         struct slice user = q->upsertions[i].name;
         const char *mechanism = mechanism_of(q->upsertions[i].mechanism);
-        bool had = kentity_value(entity_at(r, kentity_path(&user, NULL, &r->mem)), mechanism).p;
+        struct arena mem = {0};
+        bool had = kentity_value(entity_at(r, kentity_path(&user, NULL, &mem)), mechanism).p;
+        arena_fini(&mem);
         kaudit_change(r, KEVENT_user_changed, "user", user, "%s password of user %s",
                       had ? "changes the" : "creates a", kaudit_text(r, user));
         kaudit_item(r, user, KAUDIT_NONE, had ? mechanism : NULL,
@@ -150,11 +153,21 @@ static void add_part(struct whose *w, struct slice type, const struct slice *nam
                                  : &w->client) = name;
 }
 
-static struct slice path_of(struct krequest *r, struct whose w)
+static struct slice path_of(struct whose w, struct arena *mem)
 {
-    return w.ip ? slice_str(
-                      arena_fmt(&r->mem, "ips/%.*s", SLICE_ARG(kentity_encode(*w.ip, &r->mem))))
-                : kentity_path(w.user, w.client, &r->mem);
+    return w.ip ? slice_str(arena_fmt(mem, "ips/%.*s", SLICE_ARG(kentity_encode(*w.ip, mem))))
+                : kentity_path(w.user, w.client, mem);
+}
+
+// Finds the entity in the response. It is short, because each of its items is hashed with it.
+static struct slice digest_of(const struct krequest *r, struct whose w, uint64_t digest[3])
+{
+    const struct slice *parts[] = {w.user, w.client, w.ip};
+    for (size_t i = 0; i < 3; i++) {
+        digest[i] = parts[i] && parts[i]->p ? hash_bytes(kaudit_metadata(r)->env->seed, *parts[i])
+                                            : parts[i] != NULL;
+    }
+    return slice_of(digest, 3 * sizeof(*digest));
 }
 
 static const char *part_text(struct krequest *r, const char *type, const struct slice *name)
@@ -172,17 +185,20 @@ void kaudit_alter_client_quotas(struct krequest *r, const struct alter_client_qu
         for (int32_t k = 0; k < e->entity_n; k++) {
             add_part(&w, e->entity[k].entity_type, &e->entity[k].entity_name);
         }
-        struct slice path = path_of(r, w);
+        struct arena mem = {0};
+        uint64_t digest[3];
+        struct slice path = path_of(w, &mem), name = digest_of(r, w, digest);
         const struct kentity *stored = entity_at(r, path);
         kaudit_change(r, KEVENT_quota_changed, "quota", path, "changes the quota of %s%s%s%s",
                       part_text(r, "address", w.ip), part_text(r, "user", w.user),
                       w.user && w.client ? " with " : "", part_text(r, "client", w.client));
+        arena_fini(&mem);
         for (int32_t k = 0; k < e->ops_n; k++) {
             const char *key = kaudit_text(r, e->ops[k].key);
             // The entity of a user also has her credentials.
             bool is_quota = strncmp(key, "SCRAM", 5) != 0;
             struct slice was = is_quota ? kentity_value(stored, key) : SLICE_NULL;
-            kaudit_item(r, path, KAUDIT_NONE,
+            kaudit_item(r, name, KAUDIT_NONE,
                         was.p ? KAUDIT_FMT(r, "%s=%s", key, kaudit_text(r, was))
                               : KAUDIT_FMT(r, "%s unset", key),
                         e->ops[k].remove ? KAUDIT_FMT(r, "%s unset", key)
@@ -203,6 +219,7 @@ void kaudit_after_alter_client_quotas(struct krequest *r,
         for (int32_t k = 0; k < e->entity_n; k++) {
             add_part(&w, e->entity[k].entity_type, &e->entity[k].entity_name);
         }
-        kaudit_result(r, path_of(r, w), KAUDIT_NONE, e->error_code);
+        uint64_t digest[3];
+        kaudit_result(r, digest_of(r, w, digest), KAUDIT_NONE, e->error_code);
     }
 }

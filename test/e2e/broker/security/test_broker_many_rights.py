@@ -51,6 +51,9 @@ def test_acls(port, n):
 
 
 def test_the_acls_of_one_topic_are_deleted_one_by_one(port):
+    entry = acl_entry(TOPIC, "t", "User:a", READ, ALLOW)
+    assert errors(ask(port, "create_acls", 1, creations=[entry] * 20001)["results"]) == {
+        "POLICY_VIOLATION": 20001}
     users = [f"User:{i}" for i in range(2000)]
     made = ask(port, "create_acls", 1,
                creations=[acl_entry(TOPIC, "t", user, READ, ALLOW) for user in users])
