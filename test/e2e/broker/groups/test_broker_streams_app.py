@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stateful Kafka Streams application with exactly_once_v2 and group.protocol=streams. The long
-way shows that Kafka 4 passes the same checks."""
+"""A stateful Kafka Streams application with exactly_once_v2 and group.protocol=streams."""
 import contextlib
 
-import harness
 import pytest
 from cluster import KRAFT, OWN, Cluster, kraft_defaults
 from coordinators import coordinator
@@ -71,9 +69,8 @@ def test_counts_are_exact_after_kills(tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("mode", [OWN, *harness.long(KRAFT)])
-def test_each_instance_and_each_coordinator_is_killed(tmp_path, mode):
-    with application(tmp_path, 3, mode, STANDBYS) as app:
+def test_each_instance_and_each_coordinator_is_killed(tmp_path):
+    with application(tmp_path, 3, settings=STANDBYS) as app:
         instances = app.add("a", {"num.stream.threads": 2}), app.add("b"), app.add("c")
         for instance in instances:
             app.goes_on("a start")
@@ -92,8 +89,9 @@ def test_each_instance_and_each_coordinator_is_killed(tmp_path, mode):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("mode", [OWN, *harness.long(KRAFT)])
+@pytest.mark.parametrize("mode", [OWN, KRAFT])
 def test_a_standby_takes_over(tmp_path, mode):
+    """Kafka 4 passes the same checks."""
     with application(tmp_path, 1, mode) as app:
         app.shell.ok("config", "set", "--group", GROUP, "streams.num.standby.replicas=1")
         instances = {name: app.add(name) for name in "abc"}

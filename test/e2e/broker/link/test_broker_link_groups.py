@@ -11,6 +11,7 @@ import linked
 import pytest
 import releases
 from cluster import KRAFT, ZOOKEEPER
+from coordinators import coordinator
 from harness import free_port
 from link_load import Cable
 from link_mock import MockSource, Partition
@@ -29,6 +30,7 @@ from linked import (
 )
 from logins import ALLOW, AUTHORIZER, PLAIN
 from nodes import KAFKA
+from streams_member import StreamsMember, counting
 
 LOSS_GROUP = 4
 ACL_TOPIC, ACL_GROUP, ALL, DESCRIBE, PREFIXED = 2, 3, 2, 8, 4
@@ -114,6 +116,30 @@ def test_a_group_with_members_gets_the_topics_that_it_does_not_read(source, targ
     assert lost_groups(link, FAILOVER, later) == {}
     target.client.heartbeat("consumer", name, -1)
     link.wait_offset(name, read, 7)
+
+
+def test_a_streams_group_follows_while_it_has_no_members_here(source, target, link, name):
+    def member_at(site):
+        ask = coordinator(site, name).ask
+        return StreamsMember(ask, name, "m", counting(f"of-{name}", [name])).beat()
+
+    def commit(offset):
+        got = there.ask("offset_commit", 9, group_id=name, topics=kclient.offsets(name, offset),
+                        member_id="m", generation_id_or_member_epoch=there.beat().epoch)
+        assert not kclient.errors(got)
+
+    for topic in name, name + "-witness":
+        source.topic(topic).fill(9)
+    there = member_at(source)
+    commit(2)
+    link.wait_offset(name, name, 2)
+    here = member_at(target)
+    commit(7)
+    pass_rounds(link, name + "-witness", name + "-witness")
+    assert target.client.committed(name, name) == 2
+    assert "has members" in lost_groups(link, FAILOVER, name)[name]
+    here.leave()
+    link.wait_offset(name, name, 7)
 
 
 def test_the_sources_offsets_count_again_after_a_drill(source, target, link, name):

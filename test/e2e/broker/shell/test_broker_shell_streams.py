@@ -103,6 +103,18 @@ def test_a_group_is_reset_and_deleted_when_it_has_no_members(node, sh):
     assert "does not exist" in sh.fails(NO, "group", "describe", "job")
 
 
+def test_the_manuals_steps_change_the_topology_and_keep_the_offsets(node, sh):
+    fill(sh, "old", 1)
+    fill(sh, "new", 1)
+    StreamsMember(node.ask, "grows", "a", counting("grows", ["old"])).beat().leave()
+    sh.ok("group", "reset", "grows", "-t", "old", "--to-offset", 3, "--execute")
+    saved = sh.ok("group", "reset", "grows", "--to", "current", "--export")
+    sh.ok("group", "delete", "grows", "--yes")
+    sh.ok("group", "reset", "grows", "--from-file", "-", "--execute", input=saved)
+    settle([StreamsMember(node.ask, "grows", "a", counting("grows", ["old", "new"]))], 2)
+    assert describe(sh, "grows")["lag"] == 7
+
+
 def test_the_reason_for_not_ready_is_shown(node, sh):
     member = StreamsMember(node.ask, "early", "a", counting("early", ["late"]))
     wait_status(sh, member, "the source topic late does not exist")
