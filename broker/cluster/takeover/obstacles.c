@@ -178,14 +178,8 @@ static void examine_feature(struct search *x, const void *entry)
     struct remedy r = {"features", most
                                        ? arena_fmt(&x->mem, "downgrade --feature %s=%d", name, most)
                                        : arena_fmt(&x->mem, "disable --feature %s", name)};
-    if (slice_eq_str(f->name, "streams.version")) {
-        report(x, ALL_WAYS, r,
-               "streams groups are on, and reeve-broker has none; if an application has "
-               "group.protocol=streams, change that to classic; then run");
-    } else {
-        report(x, ALL_WAYS, r, "the feature %s is at level %d, and reeve-broker has level %d; run",
-               name, f->level, most);
-    }
+    report(x, ALL_WAYS, r, "the feature %s is at level %d, and reeve-broker has level %d; run",
+           name, f->level, most);
 }
 
 static void examine_token(struct search *x, const void *entry)

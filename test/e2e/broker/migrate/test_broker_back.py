@@ -229,7 +229,7 @@ def hand_over(c, names, program, *options, kill=False):
                  id="3.9-apart-dynamic-killed")])
 def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill):
     with Cluster(tmp_path, roles, AUTHORIZER, release, dynamic, mode=KRAFT) as c:
-        c.format(*["--feature", "streams.version=0"] * (release == RELEASE_4)).start()
+        c.format().start()
         levels = c.tool("kafka-features.sh", "describe")
         change(c, "first")
         hand_over(c, ["first"], REEVE)
@@ -246,7 +246,7 @@ def test_there_and_back_and_there_again(tmp_path, release, roles, dynamic, kill)
 @pytest.mark.parametrize("first", [KAFKA, REEVE], ids=["from-kafka", "to-kafka"])
 def test_batches_in_flight_are_not_stored_twice(tmp_path, first):
     with Cluster(tmp_path, [COMBINED], mode=KRAFT) as c:
-        (node,) = c.format("--feature", "streams.version=0").start().nodes
+        (node,) = c.format().start().nodes
         c.create("t", [[1]])
         c.stop()
 

@@ -33,16 +33,16 @@ def test_the_commands_remove_the_obstacles(tmp_path):
             assert done.returncode == 1 and "? yes" not in done.stderr, done.stderr
             assert "topic t: preallocate will have no effect" in done.stderr
         done = controller.command()
-        assert done.returncode == 1 and "disable --feature streams.version" in done.stderr
+        assert done.returncode == 1 and "--delete-config listener.name" in done.stderr
         assert [files(node) for node in c.nodes] == before
 
         controller.start()
         done = broker.command()
-        assert done.returncode == 1 and "disable --feature streams.version" in done.stderr
+        assert done.returncode == 1 and "--delete-config listener.name" in done.stderr
         assert files(broker) == before[1]
 
         broker.start()
-        remove_obstacles(c, broker, 2)
+        remove_obstacles(c, broker, 1)
         c.wait(lambda: not obstacles(controller), "the controller knows it")
         for node, ways in ((controller, 1), (broker, 2)):
             done = node.command("--check-config")
@@ -60,7 +60,7 @@ def test_tiered_topics(tmp_path):
     with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.secure().nodes
         controller.properties["remote.log.storage.system.enable"] = "true"
-        c.format("--feature", "streams.version=0").start()
+        c.format().start()
         c.create("t", [[2]], {"remote.storage.enable": "true"})
         c.tool(CONFIGS, "--alter", "--broker-defaults", "--add-config", "log.retention.ms=-5")
         remove_obstacles(c, broker, 2)

@@ -27,7 +27,7 @@ KRAFT_LOG = "__cluster_metadata-0"
 
 
 def begin(c, *options):
-    c.format(*["--feature", "streams.version=0"] * (c.release == RELEASE_4), *options).start()
+    c.format(*options).start()
     c.settle()
 
 
@@ -276,7 +276,7 @@ def test_a_broker_refuses_controllers_without_kafkas_metadata(tmp_path):
 @pytest.mark.long
 def test_a_broker_without_a_copy_of_the_log_notices_an_old_controller(tmp_path):
     with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
-        controller, broker = c.secure().format("--feature", "streams.version=0").nodes
+        controller, broker = c.secure().format().nodes
         data, other = pathlib.Path(controller.data), tmp_path / "other"
         controller.start().stop()
         shutil.copytree(data, other)

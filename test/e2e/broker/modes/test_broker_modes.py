@@ -11,7 +11,6 @@ import releases
 from brokers import kcat
 from cluster import EMBEDDED, KRAFT, OWN, ZOOKEEPER, Cluster, small_topics
 from kcat_steps import check_records, consume, produce
-from kraft_steps import NO_STREAMS
 from kshell import Shell
 from nodes import KAFKA
 from releases import REEVE
@@ -42,7 +41,7 @@ def shared(request, tmp_path_factory):
         c = stack.enter_context(Cluster(folder, roles, settings, mode=mode, service=service))
         for node in c.nodes:
             node.program = first if node is c.nodes[0] else REEVE
-        yield c.format(*NO_STREAMS) if mode == KRAFT else c
+        yield c.format() if mode == KRAFT else c
 
 
 @pytest.fixture

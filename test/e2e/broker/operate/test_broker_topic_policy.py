@@ -26,7 +26,7 @@ def c(request, tmp_path, make_server):
         roles, more = ["broker", "broker", "controller"], {"mode": KRAFT}
     with Cluster(tmp_path, roles, DEFAULTS, **more) as made:
         if request.param == "kraft":
-            made.format("--feature", "streams.version=0").start(made.controllers)
+            made.format().start(made.controllers)
             made.start(made.brokers, REEVE)
         else:
             made.start()

@@ -47,7 +47,7 @@ def c(tmp_path_factory):
         made.console = free_port()
         made.reeve.properties["console.listener"] = f"http://127.0.0.1:{made.console}"
         made.reeve.properties["password.encoder.secret"] = "only for znodes"
-        made.format("--feature", "streams.version=0")
+        made.format()
         made.kafka.start()
         made.reeve.start(REEVE)
         made.settle()
@@ -267,7 +267,7 @@ def test_the_shell(c, tmp_path):
     assert eve.ok("consume", "shell") == "one\n"
     eve.fails(NO, "topic", "delete", "shell", "--yes")
     assert "metadata.version" in shell.ok("feature", "list")
-    assert "streams.version" in shell.fails(NO, "feature", "set", "streams.version=1")
+    assert "streams.version" in shell.fails(NO, "feature", "set", "streams.version=2")
     for command, text in [("status", "healthy"), ("quorum list", "observer"), ("user list", "eve"),
                           ("broker list", c.kafka.address)]:
         assert text in shell.ok(*command.split())

@@ -12,7 +12,7 @@ from cluster import KRAFT, Cluster
 from harness import poll_until
 from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
 from kcat_steps import consume, produce
-from kraft_steps import NO_STREAMS, SNAPSHOTS, followed
+from kraft_steps import SNAPSHOTS, followed
 from releases import REEVE
 
 pytestmark = pytest.mark.long
@@ -43,7 +43,7 @@ def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
         if dynamic:  # The login goes with the case in which addresses have to be learned.
             c.secure()
             broker.properties["controller.quorum.bootstrap.servers"] = c.nodes[0].controller_address
-        c.format(*NO_STREAMS)
+        c.format()
         broker.launch(REEVE)
         c.start(c.controllers)
         broker.wait_ready()
@@ -73,7 +73,7 @@ def test_it_follows_three_controllers_that_freeze_and_die(tmp_path, dynamic):
 def test_it_is_fenced_replaced_and_refuses_a_history_that_is_not_its_own(tmp_path, release):
     with Cluster(tmp_path, ["controller", "broker"], SNAPSHOTS, release, mode=KRAFT) as c:
         controller, broker = c.nodes
-        c.format(*NO_STREAMS if release == RELEASE_4 else ())
+        c.format()
         shutil.copytree(controller.data, tmp_path / "formatted")
         controller.start()
         broker.start(REEVE)
@@ -116,8 +116,6 @@ def test_it_refuses_controllers_that_do_not_fit_its_directories(tmp_path):
         controller, broker = c.nodes
         c.format()
         controller.start()
-        assert "disable --feature streams.version" in refusal(broker)
-
         meta = pathlib.Path(broker.data, "meta.properties")
         meta.write_text(meta.read_text().replace(CLUSTER_ID, "A" * 22))
         assert f"is not of cluster {'A' * 22}" in refusal(broker)
@@ -126,13 +124,7 @@ def test_it_refuses_controllers_that_do_not_fit_its_directories(tmp_path):
         assert "must be formatted with their cluster id" in refusal(broker)
         assert not os.path.exists(broker.data)
         assert broker.command("format", "-t", CLUSTER_ID, "-c").returncode == 0
-        c.tools.check("kafka-features.sh", "--bootstrap-controller", controller.controller_address,
-                      "disable", "--feature", "streams.version")
-        broker.start(REEVE)
-        code, out = c.tools.run("kafka-features.sh", "--bootstrap-server", broker.address,
-                                "upgrade", "--feature", "streams.version=1")
-        assert code and "Broker 2" in out, out
-        broker.stop()
+        broker.start(REEVE).stop()
 
         shutil.rmtree(broker.data)
         shutil.copytree(ours.nodes[1].data, broker.data)
@@ -146,7 +138,7 @@ def test_a_large_snapshot_replaces_the_metadata_of_a_running_broker(tmp_path):
                 "broker.session.timeout.ms": 600000}
     with Cluster(tmp_path, ["controller", "broker"], settings, mode=KRAFT) as c:
         controller, broker = c.nodes
-        c.format(*NO_STREAMS)
+        c.format()
         controller.start()
         broker.start(REEVE)
         for topic in ("kept", "gone"):
@@ -205,7 +197,7 @@ def test_it_serves_at_each_metadata_version(tmp_path):
 def test_it_refuses_a_backup_that_lacks_its_last_registration(tmp_path):
     with Cluster(tmp_path, ["controller", "broker"], mode=KRAFT) as c:
         controller, broker = c.nodes
-        c.format(*NO_STREAMS)
+        c.format()
         controller.start()
         broker.start(REEVE)
         c.create("old", [[2]])

@@ -23,7 +23,6 @@ from cluster import KRAFT, Cluster
 from coordinators import succeed
 from harness import freeze
 from kafka_java import CLUSTER_ID, RELEASE_3, RELEASE_4
-from kraft_steps import NO_STREAMS
 from releases import REEVE
 from smalldisk import SmallDisk
 
@@ -93,7 +92,7 @@ def cluster(request, tmp_path_factory):
                  {"replica.lag.time.max.ms": 600000}, request.param, mode=KRAFT) as c:
         for node in c.nodes[2:]:
             node.properties["log.dirs"] = f"{node.data}/a,{node.data}/b"
-        c.format(*NO_STREAMS if request.param == RELEASE_4 else ())
+        c.format()
         c.nodes[0].start()
         yield c
 

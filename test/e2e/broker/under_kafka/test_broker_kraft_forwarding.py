@@ -12,7 +12,7 @@ from cluster import KRAFT, Cluster, with_memory_limit
 from harness import freeze
 from kafka_java import CLUSTER_ID
 from kcat_steps import consume, produce
-from kraft_steps import NO_STREAMS, followed
+from kraft_steps import followed
 from releases import REEVE
 
 pytestmark = pytest.mark.long
@@ -30,7 +30,7 @@ def voters(broker):
 def test_all_voters_are_replaced_through_it(tmp_path):
     with Cluster(tmp_path, ["controller", "broker", "broker"], dynamic=True, mode=KRAFT) as c:
         old, broker, gone = c.nodes
-        c.format(*NO_STREAMS).start([old]).start(c.brokers, REEVE)
+        c.format().start([old]).start(c.brokers, REEVE)
         c.create("before", [[2]])
         produce(broker, "before", "kept\n")
         new = [c.add("controller") for _ in range(2)]
@@ -89,7 +89,7 @@ def test_large_requests_wait_for_frozen_controllers_in_little_memory(tmp_path):
                  {"broker.session.timeout.ms": None}, mode=KRAFT) as c:
         (broker,) = c.brokers
         broker.launcher = with_memory_limit(LIMIT_MB)
-        c.format(*NO_STREAMS).start(c.controllers)
+        c.format().start(c.controllers)
         broker.start(REEVE).wait_logged(f"allows {LIMIT_MB} MB of memory")
         c.create("served", [[4]])
         with kwire.Conn(broker.port) as conn:

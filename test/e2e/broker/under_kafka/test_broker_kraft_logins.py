@@ -64,8 +64,7 @@ def secured_cluster(tmp_path_factory):
         patch.setenv("no_proxy", "*")
         issuer.life_s = 6
         secure(c, realm, issuer)
-        c.format("--feature", "streams.version=0",
-                 "--add-scram", "SCRAM-SHA-512=[name=kafka,password=secret]")
+        c.format("--add-scram", "SCRAM-SHA-512=[name=kafka,password=secret]")
         patch.setenv("JAVA_TOOL_OPTIONS",
                      f"-Djava.security.krb5.conf={realm.krb5_conf} -Dorg.apache.kafka.sasl."
                      f"oauthbearer.allowed.urls={issuer.url}/keys,{issuer.url}/token")

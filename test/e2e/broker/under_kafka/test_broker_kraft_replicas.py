@@ -31,7 +31,7 @@ def mixed_cluster(tmp_path_factory):
         for node in c.nodes[1:]:
             node.program = REEVE
             node.properties["log.dirs"] = f"{node.data},{node.data}2"
-        c.format("--feature", "streams.version=0").start().settle()
+        c.format().start().settle()
         yield c
 
 

@@ -8,7 +8,7 @@ import pytest
 from cluster import KRAFT, Cluster
 from harness import poll_until
 from kcat_steps import consume, produce
-from kraft_steps import NO_STREAMS, SNAPSHOTS
+from kraft_steps import SNAPSHOTS
 from releases import REEVE
 
 pytestmark = pytest.mark.long
@@ -48,7 +48,7 @@ def fork_history(c, backup):
     """Leaves a frozen broker that has the topic `new`, under a controller that lacks it but has
     reached the same epoch. Returns the end of the log that the broker has read."""
     controller, broker = c.nodes
-    c.format(*NO_STREAMS)
+    c.format()
     controller.start()
     broker.start(REEVE)
     c.create("old", [[2]])
@@ -94,7 +94,7 @@ def test_a_running_broker_keeps_what_a_later_snapshot_lacks(tmp_path):
 def test_starting_brokers_keep_their_records_under_earlier_leader_epochs(tmp_path, kill):
     with Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT) as c:
         controller, first, second = c.nodes
-        c.format(*NO_STREAMS)
+        c.format()
         controller.start()
         c.start(c.brokers, REEVE)
         c.create("old", [[2, 3]])

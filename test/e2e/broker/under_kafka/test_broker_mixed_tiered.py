@@ -5,7 +5,6 @@ import signal
 
 import pytest
 from cluster import ZOOKEEPER, zookeeper_defaults
-from kraft_steps import NO_STREAMS
 from nodes import KAFKA
 from releases import REEVE
 from tiered import METADATA_TOPIC, SEGMENT_BYTES, Log
@@ -20,7 +19,7 @@ def mixed(request, tmp_path):
     """The first broker is Kafka's, and the second is ours. The list has one partition."""
     keys = {"rlmm.config.remote.log.metadata.topic.num.partitions": 1}
     if request.param == "KRaft":
-        c = SharedCluster(tmp_path, ["controller", "broker", "broker"], keys).format(*NO_STREAMS)
+        c = SharedCluster(tmp_path, ["controller", "broker", "broker"], keys).format()
     else:
         c = SharedCluster(tmp_path, ["broker"] * 2, zookeeper_defaults(2) | keys, mode=ZOOKEEPER,
                           service=request.getfixturevalue("server"))

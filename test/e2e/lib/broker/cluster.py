@@ -2,7 +2,7 @@
 """A cluster of real processes. Its mode and the program of each node are parameters.
 
     with Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT) as c:
-        c.format("--feature", "streams.version=0").start()      # Kafka on every node
+        c.format().start()  # Kafka on every node
         c.create("orders", [[2, 3], [3, 2]])
         c.brokers[0].replace(REEVE)
         c.settle()

@@ -7,15 +7,13 @@ import time
 from nodes import KAFKA
 from releases import REEVE
 
-NO_STREAMS = ("--feature", "streams.version=0")
 SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 2000}
 NOW = int(time.time() * 1000)  # older records would have segments of their own
 
 
 def begin(c):
-    """Share groups are a preview in 4.1, and streams groups are on from 4.2."""
-    return c.format(*["--feature", "share.version=1"] * c.release.startswith("4.1."),
-                    *NO_STREAMS * (c.release >= "4.2")).start()
+    """Share groups are a preview in 4.1."""
+    return c.format(*["--feature", "share.version=1"] * c.release.startswith("4.1.")).start()
 
 
 def obstacles(node):

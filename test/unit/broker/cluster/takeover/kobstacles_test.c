@@ -125,11 +125,11 @@ static void features(void **state)
         set_level(r, kfeature_name(f), kfeatures_supported.levels[f]);
     }
     expect(r, 0, NULL);
-    set_level(r, "streams.version", 1);
-    expect(r, BOTH, "features.sh --bootstrap-server two:39092 disable --feature streams.version\n");
+    set_level(r, "future.version", 1);
+    expect(r, BOTH, "features.sh --bootstrap-server two:39092 disable --feature future.version\n");
     add_broker(r, 2, "::1", 3, false);
     expect(r, BOTH, "server '[::1]:39092' --command-config client.properties disable");
-    set_level(r, "streams.version", 0);
+    set_level(r, "future.version", 0);
     set_level(r, "group.version", 2);
     expect(r, BOTH, " downgrade --feature group.version=1\n");
     set_level(r, "it's; new", 1);
