@@ -104,7 +104,7 @@ void kgroup_streams_print_members(struct kshell *k, const struct kmanage_group *
     kshell_table(k, &t);
 }
 
-void kgroup_streams_print_topology(struct kshell *k, const struct ktopology *x)
+void kgroup_streams_print_topology(struct kshell *k, const struct kmanage_topology *x)
 {
     static const struct table_column columns[] = {
         {.title = "SUBTOPOLOGY", .shrinks = true},
@@ -114,13 +114,13 @@ void kgroup_streams_print_topology(struct kshell *k, const struct ktopology *x)
         {.title = "PARTITIONS", .right = true},
     };
     struct table t = {.columns = columns, .columns_n = sizeof(columns) / sizeof(columns[0])};
-    for (const struct ktopology_part *p = x->parts; p < x->parts + x->parts_n; p++) {
+    for (const struct kmanage_subtopology *p = x->parts; p < x->parts + x->parts_n; p++) {
         for (int32_t i = 0; i < p->topics_n; i++) {
             int32_t n = p->topics[i].partitions;
             table_row(&t);
             put_text(k, &t, p->id);
             table_cell(&t, OUT_PLAIN, "%s", p->tasks < 0 ? "?" : kshell_number_text(k, p->tasks));
-            table_cell(&t, OUT_PLAIN, "%s", ktopology_role_name(p->topics[i].role));
+            table_cell(&t, OUT_PLAIN, "%s", kmanage_topology_role_name(p->topics[i].role));
             put_text(k, &t, p->topics[i].name);
             table_cell(&t, n > 0 ? OUT_PLAIN : OUT_YELLOW, "%s",
                        n < 0    ? "?"

@@ -7,4 +7,4 @@
 #include "cli/kafka/kshell.h"
 
 void kgroup_streams_print_members(struct kshell *k, const struct kmanage_group *g);
-void kgroup_streams_print_topology(struct kshell *k, const struct ktopology *x);
+void kgroup_streams_print_topology(struct kshell *k, const struct kmanage_topology *x);

@@ -84,7 +84,7 @@ void kgroup_view_streams(struct ktask *t, struct kmanage_group *g,
                          const struct streams_group_describe_response_group *r)
 {
     begin_members(t, g, r->group_state, SLICE_LIT("streams"), r->assignor_name, r->members_n);
-    g->topology = r->topology ? ktopology_of(t, r->topology) : NULL;
+    g->topology = r->topology ? kmanage_topology_of(t, r->topology) : NULL;
     for (int32_t i = 0; i < r->members_n; i++) {
         const struct streams_group_describe_response_member *m = &r->members[i];
         g->members[i] = (struct kmanage_member){.id = m->member_id,
@@ -99,11 +99,11 @@ void kgroup_view_streams(struct ktask *t, struct kmanage_group *g,
     kmanage_sort(g->members, g->members_n, sizeof(*g->members));
 }
 
-static const struct ktopology_part *part_of(const struct ktopology *x,
-                                            const struct streams_task_ids *tasks)
+static const struct kmanage_subtopology *part_of(const struct kmanage_topology *x,
+                                                 const struct streams_task_ids *tasks)
 {
-    static const struct ktopology_part none;
-    const struct ktopology_part *p =
+    static const struct kmanage_subtopology none;
+    const struct kmanage_subtopology *p =
         kmanage_find(x->parts, x->parts_n, sizeof(*x->parts), tasks->subtopology_id);
     return p ? p : &none;
 }
@@ -131,7 +131,8 @@ static int32_t count_below(const int32_t *v, int32_t n, int32_t bound)
 
 // A task reads its partition of each source that is wide enough to have it.
 static void assign_sources(struct ktask *t, struct kmanage_member *m,
-                           const struct ktopology_part *p, const struct streams_task_ids *tasks)
+                           const struct kmanage_subtopology *p,
+                           const struct streams_task_ids *tasks)
 {
     int32_t n = tasks->partitions_n, *sorted = KMANAGE_ARRAY(t, int32_t, n + 1);
     for (int32_t i = 0; i < n; i++) {
@@ -139,7 +140,7 @@ static void assign_sources(struct ktask *t, struct kmanage_member *m,
     }
     qsort(sorted, (size_t)n, sizeof(*sorted), by_number);
     for (int32_t i = 0; i < p->sources_n; i++) {
-        const struct ktopology_topic *x = &p->topics[i];
+        const struct kmanage_topology_topic *x = &p->topics[i];
         int32_t read = x->partitions < 0 ? n : count_below(sorted, n, x->partitions);
         if (read > 0) {
             m->assigned[m->assigned_n++] = (struct kmanage_assigned){x->name, sorted, read};

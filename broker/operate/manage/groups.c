@@ -316,12 +316,12 @@ static void on_topology_topics(struct ktask *t)
     struct kmanage_groups *op = (struct kmanage_groups *)t;
     const struct metadata_response *r = op->work->topology_topics->response;
     int32_t n = r ? r->topics_n : 0;
-    struct ktopology_topic *counts = KMANAGE_ARRAY(t, struct ktopology_topic, n + 1);
+    struct kmanage_topology_topic *counts = KMANAGE_ARRAY(t, struct kmanage_topology_topic, n + 1);
     for (int32_t i = 0; i < n; i++) {
         const struct metadata_response_topic *x = &r->topics[i];
         bool is_known = !x->error_code || x->error_code == KERR_UNKNOWN_TOPIC_OR_PARTITION;
         counts[i] =
-            (struct ktopology_topic){x->name, .partitions = is_known ? x->partitions_n : -1};
+            (struct kmanage_topology_topic){x->name, .partitions = is_known ? x->partitions_n : -1};
     }
     kmanage_sort(counts, n, sizeof(*counts));
     int64_t budget = POSITIONS_MAX;
@@ -329,9 +329,9 @@ static void on_topology_topics(struct ktask *t)
         if (!g->topology) {
             continue;
         }
-        ktopology_count(g->topology, counts, n);
+        kmanage_topology_count(g->topology, counts, n);
         if (slice_eq_str(g->state, "NotReady")) {
-            ktopology_explain(t, g->topology);
+            kmanage_topology_explain(t, g->topology);
         }
         if (!kgroup_view_tasks(t, g, &budget)) {
             fail_as_too_large(op, g);
@@ -346,7 +346,7 @@ static int32_t topology_topics(const struct kmanage_groups *op, struct slice *na
     int32_t n = 0;
     for (const struct kmanage_group *g = op->groups; g < op->groups + op->groups_n; g++) {
         for (int32_t i = 0; g->topology && i < g->topology->parts_n; i++) {
-            const struct ktopology_part *p = &g->topology->parts[i];
+            const struct kmanage_subtopology *p = &g->topology->parts[i];
             for (int32_t k = 0; names && k < p->topics_n; k++) {
                 names[n + k] = p->topics[k].name;
             }

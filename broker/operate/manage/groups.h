@@ -37,12 +37,12 @@ struct kmanage_member {
 struct kmanage_group {
     struct slice name;
     enum kmanage_group_type type;
-    struct slice state;         // as Kafka spells it: "Stable", "Empty"; null: unknown
-    struct slice protocol;      // "consumer", "connect", "share"; empty: it only has offsets
-    struct slice assignor;      // empty: none
-    int32_t coordinator;        // -1: unknown
-    struct kfailure failure;    // GROUP_ID_NOT_FOUND, or why members or offsets are unknown
-    struct ktopology *topology; // of a streams group; NULL: none, or it is unknown
+    struct slice state;                // as Kafka spells it: "Stable", "Empty"; null: unknown
+    struct slice protocol;             // "consumer", "connect", "share"; empty: it only has offsets
+    struct slice assignor;             // empty: none
+    int32_t coordinator;               // -1: unknown
+    struct kfailure failure;           // GROUP_ID_NOT_FOUND, or why members or offsets are unknown
+    struct kmanage_topology *topology; // of a streams group; NULL: none, or it is unknown
 
     struct kmanage_member *members; // sorted by id
     int32_t members_n;              // -1: unknown

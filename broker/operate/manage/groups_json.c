@@ -110,7 +110,7 @@ static void put_streams_member(struct json *j,
     put_tasks(j, "target_tasks", &m->target_assignment);
 }
 
-static void put_topology(struct json *j, const struct ktopology *x)
+static void put_topology(struct json *j, const struct kmanage_topology *x)
 {
     json_begin_array(j, "status");
     for (int32_t i = 0; x && i < x->status_n; i++) {
@@ -118,7 +118,7 @@ static void put_topology(struct json *j, const struct ktopology *x)
     }
     json_array_end(j);
     if (x) {
-        ktopology_json(j, "topology", x);
+        kmanage_topology_json(j, "topology", x);
     } else {
         json_put_null(j, "topology");
     }

@@ -309,7 +309,7 @@ static void on_described(struct ktask *t)
     }
     op->type = op->exists ? g->type : op->is_share ? KMANAGE_GROUP_SHARE : KMANAGE_GROUP_CLASSIC;
     op->is_running = op->exists && g->members_n != 0;
-    op->has_state = g->topology && ktopology_has_state(g->topology);
+    op->has_state = g->topology && kmanage_topology_has_state(g->topology);
     if (op->is_share && op->type != KMANAGE_GROUP_SHARE) {
         ktask_fail(t, KERR_INVALID_REQUEST, "the group exists, and is no share group");
     } else if (op->is_running && op->execute) {

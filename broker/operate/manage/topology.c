@@ -1,48 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/operate/manage/topology.h"
 
-const char *ktopology_role_name(enum ktopology_role role)
+const char *kmanage_topology_role_name(enum kmanage_topology_role role)
 {
     static const char *const names[] = {"source", "repartition-source", "repartition-sink",
                                         "changelog"};
     return names[role];
 }
 
-static void add(struct ktopology_part *p, struct slice name, enum ktopology_role role)
+static void add(struct kmanage_subtopology *p, struct slice name, enum kmanage_topology_role role)
 {
-    p->topics[p->topics_n++] = (struct ktopology_topic){name, role, -1};
+    p->topics[p->topics_n++] = (struct kmanage_topology_topic){name, role, -1};
 }
 
-static struct ktopology_part part_of(struct ktask *t,
-                                     const struct streams_group_describe_response_subtopology *r)
+static struct kmanage_subtopology part_of(
+    struct ktask *t, const struct streams_group_describe_response_subtopology *r)
 {
-    struct ktopology_part p = {.id = r->subtopology_id,
-                               .tasks = -1,
-                               .sources_n = r->source_topics_n + r->repartition_source_topics_n};
+    struct kmanage_subtopology p = {.id = r->subtopology_id,
+                                    .tasks = -1,
+                                    .sources_n =
+                                        r->source_topics_n + r->repartition_source_topics_n};
     p.topics =
-        KMANAGE_ARRAY(t, struct ktopology_topic,
+        KMANAGE_ARRAY(t, struct kmanage_topology_topic,
                       p.sources_n + r->repartition_sink_topics_n + r->state_changelog_topics_n);
     for (int32_t i = 0; i < r->source_topics_n; i++) {
-        add(&p, r->source_topics[i], KTOPOLOGY_SOURCE);
+        add(&p, r->source_topics[i], KMANAGE_TOPOLOGY_SOURCE);
     }
     for (int32_t i = 0; i < r->repartition_source_topics_n; i++) {
-        add(&p, r->repartition_source_topics[i].name, KTOPOLOGY_REPARTITION_SOURCE);
+        add(&p, r->repartition_source_topics[i].name, KMANAGE_TOPOLOGY_REPARTITION_SOURCE);
     }
     for (int32_t i = 0; i < r->repartition_sink_topics_n; i++) {
-        add(&p, r->repartition_sink_topics[i], KTOPOLOGY_REPARTITION_SINK);
+        add(&p, r->repartition_sink_topics[i], KMANAGE_TOPOLOGY_REPARTITION_SINK);
     }
     for (int32_t i = 0; i < r->state_changelog_topics_n; i++) {
-        add(&p, r->state_changelog_topics[i].name, KTOPOLOGY_CHANGELOG);
+        add(&p, r->state_changelog_topics[i].name, KMANAGE_TOPOLOGY_CHANGELOG);
     }
     return p;
 }
 
-struct ktopology *ktopology_of(struct ktask *t,
-                               const struct streams_group_describe_response_topology *r)
+struct kmanage_topology *kmanage_topology_of(
+    struct ktask *t, const struct streams_group_describe_response_topology *r)
 {
-    struct ktopology *x = KMANAGE_ARRAY(t, struct ktopology, 1);
+    struct kmanage_topology *x = KMANAGE_ARRAY(t, struct kmanage_topology, 1);
     x->epoch = r->epoch;
-    x->parts = KMANAGE_ARRAY(t, struct ktopology_part, r->subtopologies_n + 1);
+    x->parts = KMANAGE_ARRAY(t, struct kmanage_subtopology, r->subtopologies_n + 1);
     for (; x->parts_n < r->subtopologies_n; x->parts_n++) {
         x->parts[x->parts_n] = part_of(t, &r->subtopologies[x->parts_n]);
     }
@@ -51,7 +52,7 @@ struct ktopology *ktopology_of(struct ktask *t,
 }
 
 // A subtopology has as many tasks as its widest source has partitions.
-static int32_t tasks_of(const struct ktopology_part *p)
+static int32_t tasks_of(const struct kmanage_subtopology *p)
 {
     int32_t most = -1;
     for (int32_t i = 0; i < p->sources_n; i++) {
@@ -63,11 +64,12 @@ static int32_t tasks_of(const struct ktopology_part *p)
     return most;
 }
 
-void ktopology_count(struct ktopology *x, const struct ktopology_topic *counts, int32_t n)
+void kmanage_topology_count(struct kmanage_topology *x, const struct kmanage_topology_topic *counts,
+                            int32_t n)
 {
-    for (struct ktopology_part *p = x->parts; p < x->parts + x->parts_n; p++) {
+    for (struct kmanage_subtopology *p = x->parts; p < x->parts + x->parts_n; p++) {
         for (int32_t i = 0; i < p->topics_n; i++) {
-            const struct ktopology_topic *found =
+            const struct kmanage_topology_topic *found =
                 kmanage_find(counts, n, sizeof(*counts), p->topics[i].name);
             p->topics[i].partitions = found ? found->partitions : -1;
         }
@@ -78,25 +80,27 @@ void ktopology_count(struct ktopology *x, const struct ktopology_topic *counts, 
 // ---- the status
 
 enum flaw { NO_SOURCE, CHANGELOG_DIFFERS, SOURCE_DIFFERS, SINK_DIFFERS, NO_INTERNAL, NO_FLAW };
-_Static_assert((int)NO_FLAW == (int)KTOPOLOGY_STATUS_MAX, "the status has one flaw of each kind");
+_Static_assert((int)NO_FLAW == (int)KMANAGE_TOPOLOGY_STATUS_MAX,
+               "the status has one flaw of each kind");
 
-static enum flaw flaw_of(const struct ktopology_part *p, const struct ktopology_topic *x)
+static enum flaw flaw_of(const struct kmanage_subtopology *p,
+                         const struct kmanage_topology_topic *x)
 {
     if (x->partitions == 0) {
-        return x->role == KTOPOLOGY_SOURCE ? NO_SOURCE : NO_INTERNAL;
+        return x->role == KMANAGE_TOPOLOGY_SOURCE ? NO_SOURCE : NO_INTERNAL;
     }
     if (x->partitions < 0 || p->tasks < 0 || x->partitions == p->tasks) {
         return NO_FLAW;
     }
-    return x->role == KTOPOLOGY_CHANGELOG          ? CHANGELOG_DIFFERS
-           : x->role == KTOPOLOGY_REPARTITION_SINK ? SINK_DIFFERS
-                                                   : SOURCE_DIFFERS;
+    return x->role == KMANAGE_TOPOLOGY_CHANGELOG          ? CHANGELOG_DIFFERS
+           : x->role == KMANAGE_TOPOLOGY_REPARTITION_SINK ? SINK_DIFFERS
+                                                          : SOURCE_DIFFERS;
 }
 
 // A response has neither the joins nor the counts that the application has chosen, so two of the
 // sentences name a condition.
-static const char *flaw_text(struct ktask *t, const struct ktopology_part *p,
-                             const struct ktopology_topic *x, enum flaw flaw)
+static const char *flaw_text(struct ktask *t, const struct kmanage_subtopology *p,
+                             const struct kmanage_topology_topic *x, enum flaw flaw)
 {
     if (flaw == NO_SOURCE || flaw == NO_INTERNAL) {
         return arena_fmt(&t->mem, "the %s topic %.*s does not exist",
@@ -111,10 +115,10 @@ static const char *flaw_text(struct ktask *t, const struct ktopology_part *p,
                          : "");
 }
 
-void ktopology_explain(struct ktask *t, struct ktopology *x)
+void kmanage_topology_explain(struct ktask *t, struct kmanage_topology *x)
 {
     const char *first[NO_FLAW] = {0};
-    for (const struct ktopology_part *p = x->parts; p < x->parts + x->parts_n; p++) {
+    for (const struct kmanage_subtopology *p = x->parts; p < x->parts + x->parts_n; p++) {
         for (int32_t i = 0; i < p->topics_n; i++) {
             enum flaw flaw = flaw_of(p, &p->topics[i]);
             if (flaw != NO_FLAW && !first[flaw]) {
@@ -130,22 +134,22 @@ void ktopology_explain(struct ktask *t, struct ktopology *x)
     }
 }
 
-bool ktopology_has_state(const struct ktopology *x)
+bool kmanage_topology_has_state(const struct kmanage_topology *x)
 {
-    for (const struct ktopology_part *p = x->parts; p < x->parts + x->parts_n; p++) {
-        if (p->topics_n > 0 && p->topics[p->topics_n - 1].role == KTOPOLOGY_CHANGELOG) {
+    for (const struct kmanage_subtopology *p = x->parts; p < x->parts + x->parts_n; p++) {
+        if (p->topics_n > 0 && p->topics[p->topics_n - 1].role == KMANAGE_TOPOLOGY_CHANGELOG) {
             return true;
         }
     }
     return false;
 }
 
-void ktopology_json(struct json *j, const char *key, const struct ktopology *x)
+void kmanage_topology_json(struct json *j, const char *key, const struct kmanage_topology *x)
 {
     json_begin_object(j, key);
     json_int(j, "epoch", x->epoch);
     json_begin_array(j, "subtopologies");
-    for (const struct ktopology_part *p = x->parts; p < x->parts + x->parts_n; p++) {
+    for (const struct kmanage_subtopology *p = x->parts; p < x->parts + x->parts_n; p++) {
         json_begin_object(j, NULL);
         json_text(j, "id", p->id);
         json_int_or_null(j, "tasks", p->tasks);
@@ -153,7 +157,7 @@ void ktopology_json(struct json *j, const char *key, const struct ktopology *x)
         for (int32_t i = 0; i < p->topics_n; i++) {
             json_begin_object(j, NULL);
             json_text(j, "topic", p->topics[i].name);
-            json_text(j, "role", slice_str(ktopology_role_name(p->topics[i].role)));
+            json_text(j, "role", slice_str(kmanage_topology_role_name(p->topics[i].role)));
             json_int_or_null(j, "partitions", p->topics[i].partitions);
             json_object_end(j);
         }

@@ -7,48 +7,50 @@
 
 #include "broker/operate/manage/manage.h"
 
-enum ktopology_role {
-    KTOPOLOGY_SOURCE,
-    KTOPOLOGY_REPARTITION_SOURCE,
-    KTOPOLOGY_REPARTITION_SINK,
-    KTOPOLOGY_CHANGELOG,
+enum kmanage_topology_role {
+    KMANAGE_TOPOLOGY_SOURCE,
+    KMANAGE_TOPOLOGY_REPARTITION_SOURCE,
+    KMANAGE_TOPOLOGY_REPARTITION_SINK,
+    KMANAGE_TOPOLOGY_CHANGELOG,
 };
 
-struct ktopology_topic {
+struct kmanage_topology_topic {
     struct slice name;
-    enum ktopology_role role;
+    enum kmanage_topology_role role;
     int32_t partitions; // 0: the topic does not exist; -1: unknown
 };
 
-struct ktopology_part { // a subtopology
+struct kmanage_subtopology { // a subtopology
     struct slice id;
-    int32_t tasks;                  // -1: unknown
-    struct ktopology_topic *topics; // sorted by role
-    int32_t topics_n, sources_n;    // the tasks read the first sources_n of them
+    int32_t tasks;                         // -1: unknown
+    struct kmanage_topology_topic *topics; // sorted by role
+    int32_t topics_n, sources_n;           // the tasks read the first sources_n of them
 };
 
-enum { KTOPOLOGY_STATUS_MAX = 5 };
+enum { KMANAGE_TOPOLOGY_STATUS_MAX = 5 };
 
-struct ktopology {
+struct kmanage_topology {
     int32_t epoch;
-    struct ktopology_part *parts; // sorted by id
+    struct kmanage_subtopology *parts; // sorted by id
     int32_t parts_n;
-    const char *status[KTOPOLOGY_STATUS_MAX]; // what may keep it from running, one of each kind
+    const char
+        *status[KMANAGE_TOPOLOGY_STATUS_MAX]; // what may keep it from running, one of each kind
     int32_t status_n;
 };
 
-// The partition counts are unknown until ktopology_count().
-struct ktopology *ktopology_of(struct ktask *t,
-                               const struct streams_group_describe_response_topology *r);
+// The partition counts are unknown until kmanage_topology_count().
+struct kmanage_topology *kmanage_topology_of(
+    struct ktask *t, const struct streams_group_describe_response_topology *r);
 // `counts` is sorted by name, and its roles are ignored.
-void ktopology_count(struct ktopology *x, const struct ktopology_topic *counts, int32_t n);
+void kmanage_topology_count(struct kmanage_topology *x, const struct kmanage_topology_topic *counts,
+                            int32_t n);
 // Sets the status of a group that is NotReady.
-void ktopology_explain(struct ktask *t, struct ktopology *x);
+void kmanage_topology_explain(struct ktask *t, struct kmanage_topology *x);
 
-bool ktopology_has_state(const struct ktopology *x);
-const char *ktopology_role_name(enum ktopology_role role);
+bool kmanage_topology_has_state(const struct kmanage_topology *x);
+const char *kmanage_topology_role_name(enum kmanage_topology_role role);
 
 // {"epoch": 0, "subtopologies": [{"id": "0", "tasks": 3,
 //   "topics": [{"topic": "orders", "role": "source", "partitions": 3}]}]}
 // The other roles are "repartition-source", "repartition-sink" and "changelog".
-void ktopology_json(struct json *j, const char *key, const struct ktopology *x);
+void kmanage_topology_json(struct json *j, const char *key, const struct kmanage_topology *x);

@@ -157,14 +157,14 @@ const memberColumns = (lag) => [
 
 // "0_1, 1_2", as the application's log names them.
 const taskNames = (lists) => lists.flatMap((t) => t.partitions.map((p) => `${t.subtopology}_${p}`)).sort(new Intl.Collator("en", { numeric: true }).compare);
-const taskCell = (lists) => lists.length ? some(taskNames(lists), 8, (name) => label(name, 24)) : absent("none");
+const taskCell = (lists) => lists.length ? some(taskNames(lists), 8, (name) => label(name, 24)) : [absent("none")];
 const isMoving = (m) => Object.keys(m.tasks).some((role) => `${taskNames(m.tasks[role])}` !== `${taskNames(m.target_tasks[role])}`);
 
 const taskColumns = (lag) => [
   ...memberColumns(lag).slice(0, 2),
   { name: "Process", kind: "left wide", by: (m) => m.process_id, cell: (m) => label(m.process_id, 16) },
   { name: "Endpoint", kind: "left wide", by: (m) => m.endpoint ?? "", cell: (m) => label(m.endpoint ?? "–", 32) },
-  { name: "Active", kind: "left", cell: (m) => [taskCell(m.tasks.active), isMoving(m) && tag("changing")] },
+  { name: "Active", kind: "left", cell: (m) => [...taskCell(m.tasks.active), isMoving(m) && tag("changing")] },
   { name: "Standby", kind: "left", cell: (m) => taskCell([...m.tasks.standby, ...m.tasks.warmup]) },
   lag,
 ];

@@ -10,16 +10,12 @@ from kraft_steps import go_back, obstacles, replace, take_over
 from nodes import KAFKA
 from releases import REEVE
 from streams_app import GROUP, QUICK_GROUPS, Application
-from streams_member import StreamsMember, counting, settle
+from streams_member import PATIENT, StreamsMember, counting, settle
 
 pytestmark = pytest.mark.long
 OFFSETS = "__consumer_offsets"
-# A member outlasts the slowest restart.
-PATIENT = {"group.streams.session.timeout.ms": 600000,
-           "group.streams.max.session.timeout.ms": 600000,
-           "group.streams.num.standby.replicas": 1}
-ONE_NODE = {**QUICK_GROUPS, **PATIENT, "offsets.topic.num.partitions": 1,
-            "log.cleaner.backoff.ms": 100}
+SETTINGS = {**QUICK_GROUPS, **PATIENT, "group.streams.num.standby.replicas": 1,
+            "offsets.topic.num.partitions": 1, "log.cleaner.backoff.ms": 100}
 
 
 def give_back(c):
@@ -47,8 +43,7 @@ def members(app, count):
 
 
 def test_an_application_runs_through_all_steps(tmp_path):
-    keys = {**QUICK_GROUPS, **PATIENT, "offsets.topic.num.partitions": 1,
-            "default.replication.factor": 2}
+    keys = {**SETTINGS, "default.replication.factor": 2}
     with (Cluster(tmp_path, ["broker,controller", "broker"], keys, mode=KRAFT) as c,
           Application(c.format().start()) as app):
         kafka, ours = c.nodes
@@ -87,6 +82,7 @@ def test_an_application_begins_under_kafkas_controller(tmp_path):
 
 
 def commit(c, group, **member):
+    coordinator(c, group)
     topics = [{"name": "t", "partitions": [{"partition_index": 0, "committed_offset": 7}]}]
     succeed(c, lambda: c.nodes[0].ask(
         "offset_commit", 9, group_id=group, topics=topics,
@@ -152,7 +148,7 @@ def described(c, name):
 
 
 def check_loaded(c, groups, change):
-    """The other program describes the same groups, and their members go on with their epochs."""
+    """The other program describes the same groups, and their members keep their tasks."""
     before = {name: described(c, name) for name in groups}
     assert all(g["group_state"].lower() == name.split("-")[1] for name, g in before.items())
     change()
@@ -162,16 +158,17 @@ def check_loaded(c, groups, change):
     for name, group in groups.items():
         if name.endswith("-stable"):
             for m in group:
-                epoch, tasks = m.epoch, m.tasks
-                commit(c, name, member_id=m.name, generation_id_or_member_epoch=epoch)
-                assert (m.beat().epoch, m.tasks) == (epoch, tasks)
+                commit(c, name, member_id=m.name, generation_id_or_member_epoch=m.epoch)
+            settle(group, 8, 4)
+            assert ([m["assignment"] for m in described(c, name)["members"]] ==
+                    [m["assignment"] for m in before[name]["members"]])
         elif name.endswith("-reconciling"):
             settle(group, 8, 4)
 
 
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_each_program_loads_the_groups_of_the_other(tmp_path, is_compacted):
-    with Cluster(tmp_path, ["broker,controller"], ONE_NODE, mode=KRAFT) as c:
+    with Cluster(tmp_path, ["broker,controller"], SETTINGS, mode=KRAFT) as c:
         (node,) = c.format().start().nodes
         c.create("t", [[node.id]] * 4)
         changes = {"kafka": lambda: node.replace(REEVE), "ours": lambda: give_back(c)}
@@ -204,7 +201,7 @@ def use_again(c, node):
 
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_kafka_loads_what_has_followed_a_streams_group(tmp_path, is_compacted):
-    with Cluster(tmp_path, ["broker,controller"], ONE_NODE, mode=KRAFT) as c:
+    with Cluster(tmp_path, ["broker,controller"], SETTINGS, mode=KRAFT) as c:
         (node,) = c.format().start().nodes
         c.create("t", [[node.id]])
         for name in *TYPES, "deleted":

@@ -5,12 +5,11 @@ import pytest
 from cluster import KRAFT, OWN, Cluster, kraft_defaults
 from harness import poll_until
 from kshell import NO, Shell
-from streams_member import StreamsMember, counting, settle
+from streams_member import PATIENT, StreamsMember, counting, settle
 
 SETTINGS = {"group.streams.initial.rebalance.delay.ms": 0,
-            "group.streams.assignment.interval.ms": 0,
-            "group.streams.num.standby.replicas": 1, "group.streams.session.timeout.ms": 600000,
-            "group.streams.max.session.timeout.ms": 600000}
+            "group.streams.assignment.interval.ms": 0, "group.streams.num.standby.replicas": 1,
+            **PATIENT}
 HOSTILE = "<b>\x1b[2J\n\u202e"
 
 
@@ -141,15 +140,13 @@ def test_the_texts_of_a_member_stay_text(node, sh):
 def test_a_group_is_shown_while_the_feature_is_off(node, sh):
     fill(sh, "left", 1)
     sh.ok("group", "reset", "rest", "-t", "left", "--to-offset", 4, "--execute")
-    member = StreamsMember(node.ask, "rest", "a", counting("rest", ["left"]))
-    settle([member], 2)
-    member.leave()
+    settle([StreamsMember(node.ask, "rest", "a", counting("rest", ["left"]))], 2)
     sh.ok("feature", "set", "streams.version=0", "--downgrade")
     try:
         poll_until(lambda: describe(sh, "rest")["topology"] is None)
         listed = {g["name"]: g for g in sh.json("group", "list")["groups"]}
         for g in describe(sh, "rest"), listed["rest"]:
-            assert (g["type"], g["state"], g["lag"], g["error"]) == ("streams", "Empty", 6, None)
+            assert (g["type"], g["state"], g["lag"], g["error"]) == ("streams", "Stable", 6, None)
         assert "does not exist" in sh.fails(NO, "group", "describe", "none")
     finally:
         sh.ok("feature", "set", "streams.version=1")

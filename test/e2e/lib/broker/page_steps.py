@@ -13,6 +13,7 @@ import pytest
 from harness import free_port
 from logins import PLAIN
 from scene import staged
+from streams_member import PATIENT
 
 EVIL = "<img src=x onerror=document.title='evil'>"
 ENTER, ESCAPE = "\ue007", "\ue00c"
@@ -39,8 +40,8 @@ def page(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def shared(page, tmp_path_factory):
-    with staged(page, tmp_path_factory.mktemp("page"), ["broker,controller", "broker"], LOGINS,
-                add_listener) as made:
+    with staged(page, tmp_path_factory.mktemp("page"), ["broker,controller", "broker"],
+                {**LOGINS, **PATIENT}, add_listener) as made:
         log_in(page, "admin")
         yield made
 

@@ -4,6 +4,9 @@ from harness import poll_until
 
 ROLES = ("active_tasks", "standby_tasks", "warmup_tasks")
 COORDINATOR_NOT_READY = (14, 15, 16)
+# For either program: a member outlasts the slowest step of a test.
+PATIENT = {"group.streams.session.timeout.ms": 600000,
+           "group.streams.max.session.timeout.ms": 600000}
 
 
 def counting(name, sources):

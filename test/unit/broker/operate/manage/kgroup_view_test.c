@@ -95,9 +95,9 @@ static void tasks_read_only_partitions_that_exist(void **state)
         .topology = &topology, .members = &member, .members_n = 1};
     struct kmanage_group g = {0};
     kgroup_view_streams(&t, &g, &r);
-    const struct ktopology_topic counts[] = {{sources[0], .partitions = 2},
-                                             {sources[2], .partitions = 4}};
-    ktopology_count(g.topology, counts, 2);
+    const struct kmanage_topology_topic counts[] = {{sources[0], .partitions = 2},
+                                                    {sources[2], .partitions = 4}};
+    kmanage_topology_count(g.topology, counts, 2);
 
     int64_t budget = 2;
     assert_false(kgroup_view_tasks(&t, &g, &budget));
