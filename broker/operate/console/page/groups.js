@@ -12,7 +12,7 @@ import { Plot } from "/console/plot.js";
 import { recordAddress } from "/console/record.js";
 import { deleteGroup, deleteOffsets } from "/console/removals.js";
 import { Table } from "/console/table.js";
-import { button, choice, count, el, label, safe, shorten, terms, update, visible } from "/console/ui.js";
+import { button, choice, compareNames, count, el, label, safe, shorten, terms, update, visible } from "/console/ui.js";
 
 const stateBadge = (g) => badge({ Stable: "good", Empty: "", Dead: "" }[g.state] ?? "warn", label(g.state ?? "unknown"));
 const lagText = (g) => `${g.lag_is_partial && g.lag !== null ? "at least " : ""}${whole(g.lag)}`;
@@ -156,7 +156,7 @@ const memberColumns = (lag) => [
 ];
 
 // "0_1, 1_2", as the application's log names them.
-const taskNames = (lists) => lists.flatMap((t) => t.partitions.map((p) => `${t.subtopology}_${p}`)).sort(new Intl.Collator("en", { numeric: true }).compare);
+const taskNames = (lists) => lists.flatMap((t) => t.partitions.map((p) => `${t.subtopology}_${p}`)).sort(compareNames);
 const taskCell = (lists) => lists.length ? some(taskNames(lists), 8, (name) => label(name, 24)) : [absent("none")];
 const isMoving = (m) => Object.keys(m.tasks).some((role) => `${taskNames(m.tasks[role])}` !== `${taskNames(m.target_tasks[role])}`);
 

@@ -194,6 +194,7 @@ def test_a_streams_group_shows_its_tasks_and_what_it_lacks(scene, page):
     see(page, "0_0, 0_1, 1_0, 1_1", "tbody")
     look(page, "streams-tasks")
     member.leave()
+    scene.commit("app", "clicks", 0)
     page.press("Reset offsets")
     page.press("Preview")
     see(page, "state stores are not reset", "dialog")

@@ -31,7 +31,6 @@ from delegation import (
     wait_state,
 )
 from kafka_java import RELEASE_3
-from kraft_steps import NO_STREAMS
 from logins import AUTHORIZER, PLAIN
 from nodes import KAFKA
 from releases import REEVE
@@ -55,7 +54,7 @@ def shell_of_ann(node, folder):
 def test_the_rules(tmp_path, programs):
     with listen(Cluster(tmp_path, ["controller", "broker"], AUTHORIZER, mode=KRAFT)) as c:
         if KAFKA in programs:
-            c.format(*NO_STREAMS)
+            c.format()
         for node, program in zip(c.nodes, programs, strict=True):
             node.program = program
         node = c.start().brokers[0]
@@ -208,7 +207,7 @@ def test_beside_kraft_a_takeover_and_the_way_back(tmp_path, release):
     with listen(Cluster(tmp_path, ["controller", "broker", "broker"], mode=KRAFT, **more)) as c:
         _, kafka, reeve = c.nodes
         reeve.program = REEVE
-        c.format(*NO_STREAMS * (not release)).start()
+        c.format().start()
         tokens = samples(kafka)
         check_changes(c, kafka, reeve)
         check_changes(c, reeve, kafka)

@@ -189,7 +189,8 @@ static void settings(void **state)
         {KRAFT_OF_BROKER, "2", "listeners", "A://:1", KWAY_STOPPED, "--broker 2 "},
         {KRAFT_OF_BROKER, "3", "listeners", "A://:1", 0, NULL},
         {KRAFT_OF_GROUP, "g", "share.auto.offset.reset", "earliest", 0, NULL},
-        {KRAFT_OF_GROUP, "g", "streams.num.standby.replicas", "1", 0, "WARN group g: streams"},
+        {KRAFT_OF_GROUP, "g", "streams.num.standby.replicas", "1", 0, NULL},
+        {KRAFT_OF_GROUP, "g", "future.key", "1", 0, "WARN group g: future"},
         {KRAFT_OF_CLIENT_METRICS, "all", "interval.ms", "9", 0, "WARN the subscription all"},
     };
     struct rig *r = *state;
