@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Any bytes as the log of a partition of __consumer_offsets (first byte even), or as requests to
-// the coordinator of groups, each behind its key, its version and a length of two bytes. Its
+// Any bytes as the log of a partition of __consumer_offsets (first byte even), and then as requests
+// to the coordinator of groups, each after its key, its version and a length of two bytes. Its
 // invariants hold after every step, and whoever asks is answered.
+#include "broker/wire/batch.h"
 #include "test/support/kgroup_rig.h"
 
 enum { DECODED_MAX = 256 * 1024 };
@@ -42,6 +43,24 @@ static void ask(struct kgroup_rig *r, struct kin *in)
     arena_fini(&mem);
 }
 
+// Takes the whole batches as the log. It mends their checksums, or no change would reach a record.
+static void load(struct kgroup_rig *r, struct kin *in)
+{
+    for (int32_t i = 0; i < KGROUP_RIG_PARTS; i++) {
+        kgroup_rig_unload(r, i);
+    }
+    r->parts = 1;
+    struct slice rest = slice_of(in->p, kin_left(in));
+    for (struct kbatch b; kbatch_next(&rest, &b) == ERR_OK;) {
+        uint8_t *to = memcpy(buf_reserve(&r->logs[0], b.bytes.n), b.bytes.p, b.bytes.n);
+        if (b.magic == KBATCH_MAGIC) {
+            kbatch_stamp(to, b.bytes.n, b.attributes, b.max_timestamp);
+        }
+        kin_take(in, b.bytes.n);
+    }
+    kgroup_rig_load(r, 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -52,14 +71,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     kgroup_rig_open(&r, NULL);
     kgroup_rig_topic(&r, "t", 1, 3);
     if (data[0] % 2 == 0) {
-        for (int32_t i = 0; i < KGROUP_RIG_PARTS; i++) {
-            kgroup_rig_unload(&r, i);
-        }
-        r.parts = 1;
-        buf_put(&r.logs[0], data + 1, size - 1);
-        kgroup_rig_load(&r, 0);
+        load(&r, &in);
     }
-    while (data[0] % 2 && kin_left(&in)) {
+    while (kin_left(&in)) {
         ask(&r, &in);
         kgroup_rig_pass(&r, 1000);
     }

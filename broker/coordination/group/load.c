@@ -97,7 +97,7 @@ bool kload_take(void *coord, int32_t partition, const struct kbatch *b, const st
 {
     struct kgroup_coord *c = coord;
     int64_t at = krecord_offset(b, r);
-    c->parts[partition].load_end = at + 1;
+    c->parts[partition].load_end = at < INT64_MAX ? at + 1 : at;
     if (b->attributes & KBATCH_CONTROL) {
         end_txn(c, partition, b, r);
     } else if (b->attributes & KBATCH_TRANSACTIONAL) {
