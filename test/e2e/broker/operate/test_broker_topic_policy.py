@@ -1,7 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """topic.policy.names and topic.policy.rules refuse the same requests in each mode."""
 import pytest
-from administer import BROKER, TOPIC, acl_entry, configure, error, placed_topic, reassign, settings
+from administer import (
+    BROKER,
+    TOPIC,
+    acl_entry,
+    configure,
+    error,
+    placed_topic,
+    reassign,
+    settings,
+)
 from cluster import KRAFT, ZOOKEEPER, Cluster
 from kshell import Shell
 from kwire import Conn, ask, error_names

@@ -4,7 +4,16 @@
 The reasons in test/kafka-suite/exceptions.txt name these tests."""
 import features
 import pytest
-from administer import BROKER, TOPIC, configure, create, error, move_logs, produce, settings
+from administer import (
+    BROKER,
+    TOPIC,
+    configure,
+    create,
+    error,
+    move_logs,
+    produce,
+    settings,
+)
 from cluster import Cluster
 from kafka_java import CLUSTER_ID
 from kwire import ask
