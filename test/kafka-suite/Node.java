@@ -111,6 +111,7 @@ class Node {
             Thread.sleep(25);
             if (serves()) {
                 Plugins.onStarted(this);
+                Release.onStarted(this);
                 return;
             }
         }

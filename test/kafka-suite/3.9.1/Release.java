@@ -3,19 +3,22 @@ package suite;
 
 import static net.bytebuddy.matcher.ElementMatchers.named;
 import static org.apache.kafka.common.config.ConfigResource.Type.BROKER;
+import static org.apache.kafka.test.TestUtils.waitForCondition;
 
 import java.io.IOException;
 import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import net.bytebuddy.asm.Advice;
 import org.apache.kafka.admin.BrokerMetadata;
+import org.apache.kafka.common.message.UpdateFeaturesRequestData;
 import org.apache.kafka.common.message.UpdateMetadataRequestData.UpdateMetadataPartitionState;
+import org.apache.kafka.common.requests.UpdateFeaturesRequest;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The part of the shim that only Kafka 3.9.1 has the classes for. */
 public class Release {
-    static final String KIT = "kafka.testkit.";
+    static final String KIT = "kafka.testkit.", GROUP_VERSION = "group.version";
     static final List<Agent.Patch> PATCHES = List.of(
         Agent.divert("kafka.utils.TestUtils$", "verifyNoUnexpectedThreads"),
         new Agent.Patch("kafka.utils.TestInfoUtils$", named("isKRaft"), AlwaysKRaft.class));
@@ -26,6 +29,24 @@ public class Release {
         static void exit(@Advice.Return(readOnly = false) boolean isKRaft) {
             isKRaft = true;
         }
+    }
+
+    /** In 3.9 a setting turns the consumer protocol on. Since 4.0 that also takes a feature. */
+    static void onStarted(Node node) throws Exception {
+        if (!node.settings.isBroker()
+            || !node.settings.list("group.coordinator.rebalance.protocols").contains("consumer")) {
+            return;
+        }
+        var data = new UpdateFeaturesRequestData();
+        data.featureUpdates().add(new UpdateFeaturesRequestData.FeatureUpdateKey()
+                                      .setFeature(GROUP_VERSION).setMaxVersionLevel((short) 1));
+        waitForCondition(() -> {
+            boolean isOn = node.probe.featureLevel(GROUP_VERSION) > 0;
+            if (!isOn) {
+                node.probe.ask(new UpdateFeaturesRequest.Builder(data).build());
+            }
+            return isOn;
+        }, "the consumer protocol stays off");
     }
 
     /** Whether a variant differs from another only in ZooKeeper mode or in Kafka's coordinator. */

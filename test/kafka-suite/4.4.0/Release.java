@@ -51,6 +51,8 @@ public class Release {
         return new EpochEntry(kafkas.epoch() + 1, kafkas.startOffset());
     }
 
+    static void onStarted(Node node) {}
+
     static boolean isRepetition(ExtensionContext variant) {
         return false;
     }
