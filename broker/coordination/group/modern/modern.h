@@ -163,8 +163,8 @@ struct kmodern_ops {
     } formats[KMODERN_RECORDS];
     // The types differ in the values of CURRENT, METADATA and EPOCH. apply() converts them to the
     // structs kmodern_current, kmodern_metadata and kmodern_epoch for kmodern_apply(), and put()
-    // converts those back for kmodern_put(). For a streams group both also convert TARGET, and
-    // put() takes METADATA as it is stored.
+    // converts those back for kmodern_put(). A streams group's put() takes METADATA as it is
+    // stored.
     void (*apply)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
     void (*put)(struct kgroup *g, enum kmodern_record record, struct slice name, const void *v);
     const struct kgroup_members_config *(*config)(const struct kgroup_config *all);
@@ -179,6 +179,7 @@ struct kmodern_ops {
     void (*make)(struct kgroup *g);                  // makes the type's own state
     void (*drop)(struct kgroup *g);                  // frees it
     void (*next_epoch)(struct kgroup *g); // in place of kmodern_refresh() after members have left
+    void (*put_target)(struct kgroup *g, struct slice id, struct kmodern_partitions v); // own form
     bool (*is_shared)(const struct kmodern_partition *p); // an exception to is_exclusive
     // For kmodern_check_commit(): finds what a member must own to read a partition. False: nothing.
     bool (*key_of)(const struct kgroup *g, struct slice topic, int32_t index,

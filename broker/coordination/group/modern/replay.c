@@ -197,8 +197,8 @@ void kmodern_put_assignment_epoch(struct kgroup *g, int32_t epoch, int64_t assig
 
 void kmodern_put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v)
 {
-    if (g->type == KGROUP_STREAMS) {
-        kmodern_ops(g)->put(g, KMODERN_TARGET, id, &v);
+    if (kmodern_ops(g)->put_target) {
+        kmodern_ops(g)->put_target(g, id, v);
         return;
     }
     struct consumer_group_target_assignment_member_value to;

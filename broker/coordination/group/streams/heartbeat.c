@@ -385,8 +385,8 @@ static int32_t interval_of(const struct heartbeat *h, const struct kmodern_membe
 }
 
 // Reconciles the member. Returns whether the response must have its tasks. A member that reports
-// other tasks and has never shown that it knows its own has missed a response. Kafka does not repeat
-// that, and then nobody runs a task that came without a new epoch.
+// other tasks and has never shown that it knows its own has missed a response. Kafka does not
+// repeat that, and then nobody runs a task that came without a new epoch.
 static bool reconcile(const struct heartbeat *h, struct kmodern_member *m)
 {
     int32_t epoch = m->current.epoch;

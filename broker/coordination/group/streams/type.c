@@ -174,10 +174,6 @@ static void put(struct kgroup *g, enum kmodern_record record, struct slice name,
     if (record == KMODERN_CURRENT) {
         struct streams_group_current_member_assignment_value to = kstreams_encode_current(g, value);
         kmodern_put(g, KGROUP_STREAMS, record, name, &to);
-    } else if (record == KMODERN_TARGET) {
-        struct streams_assignment to =
-            kstreams_encode(g, *(const struct kmodern_partitions *)value);
-        kmodern_put(g, KGROUP_STREAMS, record, name, &to);
     } else if (record == KMODERN_EPOCH) {
         const struct kmodern_epoch *v = value;
         struct streams_group_metadata_value *to = kstreams_unpack(
@@ -188,6 +184,12 @@ static void put(struct kgroup *g, enum kmodern_record record, struct slice name,
     } else {
         kmodern_put(g, KGROUP_STREAMS, record, name, value);
     }
+}
+
+static void put_target(struct kgroup *g, struct slice id, struct kmodern_partitions v)
+{
+    struct streams_assignment to = kstreams_encode(g, v);
+    kmodern_put(g, KGROUP_STREAMS, KMODERN_TARGET, id, &to);
 }
 
 // ---- the group
@@ -294,5 +296,6 @@ const struct kmodern_ops kstreams_ops = {
     .make = make,
     .drop = drop,
     .next_epoch = next_epoch,
+    .put_target = put_target,
     .is_shared = is_shared,
     .key_of = key_of};
