@@ -71,6 +71,7 @@ static void test_each_route_is_audited_or_no_administration(void **state)
                                           "verify_tier",
                                           "share_group_describe",
                                           "consumer_group_describe",
+                                          "streams_group_describe",
                                           NULL};
     static const char *const of_applications[] = {"produce",
                                                   "join_group",
