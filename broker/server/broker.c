@@ -37,6 +37,29 @@ static struct ktotals measure(void *owner)
 // Each part gets pointers to the lower parts that it uses.
 #define COMMON .env = b->env, .loop = &b->loop, .set = b->set, .meta = &b->meta
 
+static void make_handlers(struct kbroker *b, struct kquorum_port *quorum)
+{
+    b->handlers = (struct khandlers){COMMON,
+                                     .auth = &b->auth,
+                                     .store = &b->store,
+                                     .net = &b->net,
+                                     .admin = &b->admin,
+                                     .replicas = &b->replicas,
+                                     .coordinators = &b->coordinators,
+                                     .scrubber = &b->scrubber,
+                                     .shares = &b->shares,
+                                     .restores = &b->restores,
+                                     .keeper = &b->keeper,
+                                     .rounds = &b->rounds,
+                                     .timeline = &b->timeline,
+                                     .top = &b->top,
+                                     .telemetry = &b->telemetry,
+                                     .quorum = quorum};
+    ktop_init(&b->top, b->env->now);
+    ktelemetry_init(&b->telemetry, &b->loop, &b->meta);
+    krefusals_init(&b->handlers.refusals, b->env->seed);
+}
+
 static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
 {
     kstore_init(&b->store, &b->loop, b->set, parts->dirs, parts->dirs_n);
@@ -87,25 +110,7 @@ static void make_parts(struct kbroker *b, const struct kbroker_parts *parts)
     kparticipant_init(&b->participant);
     b->rounds = (struct krounds){.participant = &b->participant};
     krounds_init(&b->rounds);
-    b->handlers = (struct khandlers){COMMON,
-                                     .auth = &b->auth,
-                                     .store = &b->store,
-                                     .net = &b->net,
-                                     .admin = &b->admin,
-                                     .replicas = &b->replicas,
-                                     .coordinators = &b->coordinators,
-                                     .scrubber = &b->scrubber,
-                                     .shares = &b->shares,
-                                     .restores = &b->restores,
-                                     .keeper = &b->keeper,
-                                     .rounds = &b->rounds,
-                                     .timeline = &b->timeline,
-                                     .top = &b->top,
-                                     .telemetry = &b->telemetry,
-                                     .quorum = parts->quorum};
-    ktop_init(&b->top, b->env->now);
-    ktelemetry_init(&b->telemetry, &b->loop, &b->meta);
-    krefusals_init(&b->handlers.refusals, b->env->seed);
+    make_handlers(b, parts->quorum);
     khealer_init(&b->healer, &b->replicas);
     kheartbeats_init(b);
     kbroker_findings_init(b);
