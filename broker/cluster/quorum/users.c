@@ -3,6 +3,7 @@
 // The controller listener reads SCRAM credentials and ACLs from the member's tree. It cannot use
 // the broker's metadata, because it serves before the broker does, and on nodes without one.
 #include "broker/cluster/quorum/parts.h"
+#include "broker/cluster/znodes/acl_name.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "tree/tree.h"
 
@@ -52,7 +53,8 @@ void ktree_apply_acls(void *quorum, enum kacl_resource type, struct slice name, 
     const char *root = ktree_root(q, &mem), *kind = kacl_resource_name((int8_t)type);
     apply_acls(ktree_data(q, arena_fmt(&mem, "%s%s/%s/*", root, KZ_ACLS, kind)), c, &mem);
     if (name.n && !memchr(name.p, 0, name.n)) {
-        const char *path = arena_fmt(&mem, "%s%s/%s/%.*s", root, KZ_ACLS, kind, SLICE_ARG(name));
+        struct slice node = kznode_acl_name(name, &mem);
+        const char *path = arena_fmt(&mem, "%s%s/%s/%.*s", root, KZ_ACLS, kind, SLICE_ARG(node));
         apply_acls(ktree_data(q, path), c, &mem);
     }
     const struct tree *t = node_tree(q->member.node);
@@ -60,7 +62,7 @@ void ktree_apply_acls(void *quorum, enum kacl_resource type, struct slice name, 
         tree_find(t, slice_str(arena_fmt(&mem, "%s%s/%s", root, KZ_PREFIXED_ACLS, kind)));
     for (uint32_t at = prefixes ? tree_first_child(t, prefixes) : 0; at;
          at = tree_next_sibling(t, at)) {
-        if (slice_has_prefix(name, tree_node_name(t, at))) {
+        if (slice_has_prefix(name, kznode_acl_resource(tree_node_name(t, at), &mem))) {
             apply_acls(tree_node_data(t, at), c, &mem);
         }
     }

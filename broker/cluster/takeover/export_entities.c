@@ -11,6 +11,7 @@
 #include "broker/auth/sealed.h"
 #include "broker/base/common.h"
 #include "broker/cluster/takeover/export.h"
+#include "broker/cluster/znodes/acl_name.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/config/oauth.h"
 #include "broker/metadata/acl.h"
@@ -346,13 +347,13 @@ static void put_acls(struct kexport *x, uint32_t node, const struct kacl_target 
     }
 }
 
-// A name with slashes has a znode for each of its parts.
+// Kafka in ZooKeeper mode writes a znode for each part of a name with slashes.
 static void put_names(struct kexport *x, uint32_t parent, const char *prefix,
                       struct kacl_target target)
 {
     for (uint32_t node = kexport_first(x, parent); node; node = tree_next_sibling(x->tree, node)) {
-        const char *name =
-            arena_fmt(&x->mem, "%s%.*s", prefix, SLICE_ARG(tree_node_name(x->tree, node)));
+        struct slice part = kznode_acl_resource(tree_node_name(x->tree, node), &x->mem);
+        const char *name = arena_fmt(&x->mem, "%s%.*s", prefix, SLICE_ARG(part));
         target.name = slice_str(name);
         put_acls(x, node, &target);
         put_names(x, node, arena_fmt(&x->mem, "%s/", name), target);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/cluster/takeover/import.h"
+#include "broker/cluster/znodes/acl_name.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -258,11 +259,12 @@ static void put_entity(struct importing *x, const struct kcluster_topic *t)
         put_settings(x, arena_fmt(&x->mem, "%s/%.*s", KZ_CONFIG, SLICE_ARG(t->name)), t, false);
         return;
     }
+    struct slice node = kznode_acl_name(of.name, &x->mem);
     const char *path =
         arena_fmt(&x->mem, "%s/%s/%.*s", of.pattern == KACL_PREFIXED ? KZ_PREFIXED_ACLS : KZ_ACLS,
-                  kacl_resource_name(of.type), SLICE_ARG(of.name));
-    if (memchr(of.name.p, '/', of.name.n) || path_has_nul(of.name)) {
-        refuse(x, path, "the name in an ACL has a slash or a zero byte");
+                  kacl_resource_name(of.type), SLICE_ARG(node));
+    if (path_has_nul(of.name)) {
+        refuse(x, path, "the name in an ACL has a zero byte");
     } else {
         put_settings(x, path, t, true);
     }

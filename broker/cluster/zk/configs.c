@@ -3,8 +3,10 @@
 // Publishes and changes ACLs, delegation tokens, and the settings in /config of all entities but
 // topics.
 #include "base/mem.h"
+#include "base/slice_text.h"
 #include "broker/base/token_entity.h"
 #include "broker/cluster/zk/source_internal.h"
+#include "broker/cluster/znodes/acl_name.h"
 #include "broker/cluster/znodes/znodes.h"
 #include "broker/wire/api.h"
 
@@ -84,6 +86,17 @@ static void note_with_parent(struct kzk *k, const struct place *at, const char *
     }
 }
 
+// Converts the name in "Topic/T" with a function of acl_name.h, if the place has ACLs.
+static struct slice convert(const struct place *at, struct slice below,
+                            struct slice (*name_of)(struct slice, struct arena *), struct arena *a)
+{
+    if (!at->of_acls) {
+        return below;
+    }
+    struct slice type = slice_cut(&below, '/'), name = name_of(below, a);
+    return slice_str(arena_fmt(a, "%.*s/%.*s", SLICE_ARG(type), SLICE_ARG(name)));
+}
+
 void kzk_publish_entity(struct kzk *k, const char *path)
 {
     const struct place *at = places;
@@ -103,7 +116,8 @@ void kzk_publish_entity(struct kzk *k, const char *path)
     struct kcluster_update *update = kcluster_update_new(KCLUSTER_ENTITY);
     struct kcluster_topic *t = arena_zalloc(&update->mem, sizeof(*t));
     struct reeve_result r;
-    t->name = slice_str(arena_fmt(&update->mem, "%s%s", at->name, name));
+    struct slice own = convert(at, slice_str(name), kznode_acl_resource, &update->mem);
+    t->name = slice_str(arena_fmt(&update->mem, "%s%.*s", at->name, SLICE_ARG(own)));
     if (!reeve_cache_get(k->caches[at->cache], kzk_path(k, &update->mem, "%s", path), &r)) {
         // ACLs that cannot be read may deny something, so they count as one malformed ACL for all.
         static const struct kcluster_setting malformed = {SLICE_LIT("User:*"), SLICE_LIT("")};
@@ -263,7 +277,7 @@ static bool is_token(const struct changes *c)
 
 static void notify(const struct changes *c)
 {
-    struct slice name = slice_skip(c->name.name, strlen(c->place->name));
+    struct slice name = slice_str(kznode_below(c->path, c->place->path));
     if (c->place->of_acls) {
         kzk_notify_acls(c->k, c->place->cache == KZK_PREFIXED_ACLS, name);
     } else if (is_token(c)) {
@@ -479,6 +493,7 @@ void kzk_change_entity(struct kzk *k, struct kcluster_change *change)
         *c = (struct changes){.k = k, .place = place_of(change)};
         c->name.name = arena_copy(&c->mem, change->topic.name);
         struct slice rest = slice_skip(change->topic.name, strlen(c->place->name));
+        rest = convert(c->place, rest, kznode_acl_name, &c->mem);
         c->path = arena_fmt(&c->mem, "%s/%.*s", c->place->path, SLICE_ARG(rest));
         knames_put(&k->entity_changes, &c->name);
     }

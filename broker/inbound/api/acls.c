@@ -198,9 +198,13 @@ static const char *check(const struct khandlers *h, const struct create_acls_req
     if (cluster && !slice_eq(q->resource_name, KACL_CLUSTER_NAME)) {
         return "the only cluster is kafka-cluster";
     }
-    if (memchr(q->resource_name.p, '/', q->resource_name.n) ||
-        memchr(q->resource_name.p, 0, q->resource_name.n)) {
-        return "the name of the resource must have no slash";
+    if (memchr(q->resource_name.p, 0, q->resource_name.n)) {
+        return "the name of the resource must have no zero byte";
+    }
+    // Kafka's brokers with AclAuthorizer would not apply such an ACL.
+    if (!is_standard && memchr(q->resource_name.p, '/', q->resource_name.n)) {
+        return "the name of the resource must have no slash, unless the authorizer is "
+               "StandardAuthorizer";
     }
     if (q->resource_name.n > KLIMIT_STORED_NAME_BYTES ||
         q->principal.n > KLIMIT_STORED_NAME_BYTES || q->host.n > KLIMIT_STORED_NAME_BYTES) {

@@ -301,6 +301,21 @@ static void put_acl(struct rig *r, const char *permission, const char *operation
     put(r, "/kafka-acl/Topic/t", json);
 }
 
+static void test_an_acl_with_an_encoded_name_gets_its_name_back(void **state)
+{
+    (void)state;
+    struct rig r;
+    size_t at = 0;
+    begin(&r, 1);
+    put(&r, "/kafka-acl/Group/reeve-hex:612f62",
+        "{\"acls\":[{\"principal\":\"User:a\",\"permissionType\":\"Deny\","
+        "\"operation\":\"Read\",\"host\":\"*\"}]}");
+    assert_int_equal(run_export(&r, 0), ERR_OK);
+    const struct kraft_acl *acl = kraft_image_next(&r.x.image, KRAFT_ACLS, &at);
+    assert_true(slice_eq_str(acl->r.resource_name, "a/b"));
+    end(&r);
+}
+
 static void test_acls_of_similar_names_get_different_ids(void **state)
 {
     (void)state;
@@ -537,6 +552,7 @@ int main(void)
         cmocka_unit_test(test_what_kafka_cannot_take_is_refused),
         cmocka_unit_test(test_the_way_back_reads_what_the_table_says),
         cmocka_unit_test(test_acls_of_similar_names_get_different_ids),
+        cmocka_unit_test(test_an_acl_with_an_encoded_name_gets_its_name_back),
         cmocka_unit_test(test_no_denial_is_lost_on_an_older_kafka),
         cmocka_unit_test(test_no_denial_for_a_group_is_lost),
         cmocka_unit_test(test_folders_that_kafka_cannot_take_are_refused),

@@ -165,6 +165,7 @@ static void the_records_of_an_entity_share_its_znode(void **state)
     allow(S("g"), KACL_LITERAL, KACL_DENY, 1);
     allow(S("g"), KACL_LITERAL, KACL_ALLOW, 2);
     allow(S("g"), KACL_PREFIXED, KACL_DENY, 3);
+    allow(S("a/b"), KACL_PREFIXED, KACL_DENY, 4);
     APPLY(TOKEN, token, .owner = S("User:a b"), .requester = S("User:a b"), .token_id = S("x"),
           .renewers = (struct slice[]){S("User:,"), S("User:c")}, .renewers_n = 2,
           .issue_timestamp = 1, .expiration_timestamp = 2, .max_timestamp = 3);
@@ -181,6 +182,7 @@ static void the_records_of_an_entity_share_its_znode(void **state)
     expect("/config/groups/%2E%2E", "{'k':'w'}");
     expect("/config/topics/t", "{'k':'x'}");
     expect("/kafka-acl/Group/g", "'Allow','operation':'Read','host':'*'},{'principal':'User:a',");
+    expect("/kafka-acl-extended/prefixed/Group/reeve-hex:612f62", "'Deny'");
     expect("/kafka-acl-extended/prefixed/Group/g",
            "[{'principal':'User:a','permissionType':'Deny'");
 }
@@ -188,12 +190,10 @@ static void the_records_of_an_entity_share_its_znode(void **state)
 static void what_has_no_znode_is_an_obstacle(void **state)
 {
     (void)state;
-    allow(S("a/b"), KACL_LITERAL, KACL_DENY, 1);
-    allow(S(".."), KACL_LITERAL, KACL_DENY, 2);
+    allow(S("a\0b"), KACL_LITERAL, KACL_DENY, 1);
     APPLY(CONFIG, config, KRAFT_OF_TOPIC, S("t"), S("k"), S("a\0b"));
     assert_int_equal(import(), ERR_UNSUPPORTED);
-    assert_true(fake_env_logged(f, "/kafka-acl/Group/a/b cannot be stored"));
-    assert_true(fake_env_logged(f, "/kafka-acl/Group/.. cannot be stored"));
+    assert_true(fake_env_logged(f, "the name in an ACL has a zero byte"));
     assert_true(fake_env_logged(f, "/config/topics/t cannot be stored"));
 }
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "broker/base/topic_copy.h"
+#include "broker/cluster/znodes/acl_name.h"
 #include "broker/cluster/znodes/znodes.h"
 
 // A space in front of the text makes the general parser read it.
@@ -139,6 +140,30 @@ static void znodes_of_old_releases_are_read(void **state)
     arena_fini(&a);
 }
 
+static void each_resource_has_a_znode_of_its_own(void **state)
+{
+    (void)state;
+    static const char *const pairs[][2] = {
+        {"orders", "orders"},
+        {"a%2Fb", "a%2Fb"},
+        {"a/b", "reeve-hex:612f62"},
+        {"/", "reeve-hex:2f"},
+        {"..", "reeve-hex:2e2e"},
+        {"\xf0\x9f\x90\x9d", "reeve-hex:f09f909d"},
+        {"reeve-hex:", "reeve-hex:"},
+        {"reeve-hex:61", "reeve-hex:61"},
+        {"reeve-hex:2F", "reeve-hex:2F"},
+        {"reeve-hex:2", "reeve-hex:2"},
+        {"reeve-hex:2f", "reeve-hex:72656576652d6865783a3266"},
+    };
+    struct arena mem = {0};
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(*pairs); i++) {
+        assert_true(slice_eq_str(kznode_acl_name(slice_str(pairs[i][0]), &mem), pairs[i][1]));
+        assert_true(slice_eq_str(kznode_acl_resource(slice_str(pairs[i][1]), &mem), pairs[i][0]));
+    }
+    arena_fini(&mem);
+}
+
 static void a_backslash_in_an_acl_may_be_escaped_or_not(void **state)
 {
     (void)state;
@@ -189,6 +214,7 @@ int main(void)
         cmocka_unit_test(only_the_path_of_a_state_has_an_index),
         cmocka_unit_test(a_copy_outlives_the_parsed_topic),
         cmocka_unit_test(znodes_of_old_releases_are_read),
+        cmocka_unit_test(each_resource_has_a_znode_of_its_own),
         cmocka_unit_test(a_backslash_in_an_acl_may_be_escaped_or_not),
         cmocka_unit_test(a_setting_may_be_a_number),
         cmocka_unit_test(a_controller_of_kraft_is_recognized),
