@@ -148,10 +148,16 @@ static struct kaccount *find(struct knet *net, enum kquota kind, struct slice us
     return NULL;
 }
 
+// Such a connection has no quota, and must not keep the accounts of ANONYMOUS after its login.
+static bool awaits_login(const struct kconn *c)
+{
+    return c->net->set->listeners[c->listener].sasl.is_on && !c->login.user;
+}
+
 static struct kaccount *account_of(const struct krequest *r, enum kquota kind)
 {
     struct kquotas *t = &r->net->quotas;
-    if (!t->quotas_n[kind] || !r->conn) {
+    if (!t->quotas_n[kind] || !r->conn || awaits_login(r->conn)) {
         return NULL;
     }
     struct kquota_client *cached = &r->conn->throttle;

@@ -174,6 +174,28 @@ static void test_a_deleted_user_is_disconnected(void **state)
     krig_free(&r);
 }
 
+static bool is_throttled_after_login(struct krig *r, struct slice token)
+{
+    uint32_t c = krig_connect(r);
+    assert_int_equal(handshake(r, c, "PLAIN", 1), 0);
+    assert_int_equal(authenticate(r, c, token)->error_code, 0);
+    krig_ask(r, c, KAPI_fetch, 7, 3, &(struct fetch_request){.replica_id = -1});
+    const struct fetch_response *a = krig_answer(r, c, KAPI_fetch, 7, 3);
+    return a->throttle_time_ms > 0;
+}
+
+static void test_a_new_connection_has_the_quota_of_its_user(void **state)
+{
+    (void)state;
+    struct krig *r = krig_new(SASL);
+    krig_tell_setting(r, "users/carol", "request_percentage", "50"); // a login looks for such a one
+    krig_tell_setting(r, "users/alice", "consumer_byte_rate", "1");
+    assert_true(is_throttled_after_login(r, SLICE_LIT("\0alice\0a-secret")));
+    krig_tell_setting(r, "users/ANONYMOUS", "consumer_byte_rate", "1");
+    assert_false(is_throttled_after_login(r, SLICE_LIT("\0bob\0b")));
+    krig_free(&r);
+}
+
 static void test_nothing_before_the_login(void **state)
 {
     (void)state;
@@ -353,6 +375,7 @@ int main(void)
         cmocka_unit_test(test_plain),
         cmocka_unit_test(test_scram),
         cmocka_unit_test(test_a_deleted_user_is_disconnected),
+        cmocka_unit_test(test_a_new_connection_has_the_quota_of_its_user),
         cmocka_unit_test(test_nothing_before_the_login),
         cmocka_unit_test(test_old_clients),
         cmocka_unit_test(test_again),
