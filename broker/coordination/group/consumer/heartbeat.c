@@ -123,6 +123,10 @@ static bool find_group(struct heartbeat *h)
                       h->q->member_epoch > 0 ? "Consumer group" : "Group", SLICE_ARG(id));
     }
     h->g = h->g ? h->g : kgroup_make(h->c, id);
+    if (joins && h->g->type == KGROUP_STREAMS && !kgroup_members(h->g) &&
+        kmodern_ops(h->g)->is_off(h->g) && kwrites_may_begin(h->c, h->g->part)) {
+        kmodern_become_classic(h->g); // without its feature, it does not keep the id
+    }
     enum kgroup_type type = h->g->type;
     if (type == KGROUP_CLASSIC && h->q->member_epoch > 0) {
         return true; // it was removed, and should join again. Kafka's GROUP_ID_NOT_FOUND is fatal

@@ -236,9 +236,23 @@ static bool is_off(const struct kgroup *g)
     return !kstreams_is_on(g->coord, &config);
 }
 
+static bool has_old_offset(const struct kgroup *g)
+{
+    int64_t old_ms = g->coord->frame.wall.ms - g->coord->set.retention_ms / 2;
+    size_t at = 0;
+    for (const struct koffset *o; g->offsets.n && (o = (void *)knames_next(&g->offsets, &at));) {
+        if (o->known && o->commit_ms <= old_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Kafka's tools expect a group to keep its type without the feature. But an earlier release counts
+// the retention of its offsets from their commits, so it becomes classic before that is a danger.
 static bool downgrade(struct kgroup *g)
 {
-    bool may = !kgroup_members(g) && is_off(g);
+    bool may = !kgroup_members(g) && is_off(g) && has_old_offset(g);
     if (may) {
         kmodern_become_classic(g);
     }

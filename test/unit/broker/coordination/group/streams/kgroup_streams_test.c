@@ -415,15 +415,38 @@ static void test_an_empty_group_changes_its_type(void **unused)
     assert_int_equal(kgroup_committed(rig.c, G, SLICE_LIT("in"), 0), 7);
 }
 
-static void test_without_the_feature_a_group_becomes_classic(void **unused)
+static void leave_without_the_feature(void)
 {
-    (void)unused;
     BEAT("a", 0, NULL, "2 [0_0 0_1]");
+    assert_int_equal(commit("a", 2, "in", 0, 9), KERR_NONE);
     rig.features.levels[KFEATURE_STREAMS] = 0;
     kgroup_rig_step(&rig, (struct kcoord_event){.type = KCOORD_FEATURES});
     assert_string_equal(state(), "streams Stable");
     kgroup_rig_pass(&rig, 45000);
+    assert_string_equal(state(), "streams Empty");
+}
+
+static void test_without_the_feature_a_group_with_old_offsets_becomes_classic(void **unused)
+{
+    (void)unused;
+    leave_without_the_feature();
+    kgroup_rig_pass(&rig, rig.set.retention_ms / 2 + rig.set.retention_check_ms);
     assert_string_equal(state(), "classic Empty");
+}
+
+static void test_without_the_feature_a_consumer_can_take_the_id(void **unused)
+{
+    (void)unused;
+    leave_without_the_feature();
+    struct consumer_group_heartbeat_request_topic_partition none;
+    struct consumer_group_heartbeat_request q = {.group_id = G,
+                                                 .member_id = SLICE_LIT("m"),
+                                                 .rebalance_timeout_ms = 20000,
+                                                 .subscribed_topic_names = &SLICE_LIT("in"),
+                                                 .subscribed_topic_names_n = 1,
+                                                 .topic_partitions = &none};
+    kgroup_rig_ask(&rig, KAPI_consumer_group_heartbeat, 1, &q, NULL);
+    assert_string_equal(state(), "consumer Stable");
 }
 
 static void test_offsets_expire_only_without_members(void **unused)
@@ -488,7 +511,8 @@ int main(void)
         TEST(test_too_many_tasks_are_explained),
         TEST(test_members_learn_of_each_change_of_endpoints),
         TEST(test_an_empty_group_changes_its_type),
-        TEST(test_without_the_feature_a_group_becomes_classic),
+        TEST(test_without_the_feature_a_group_with_old_offsets_becomes_classic),
+        TEST(test_without_the_feature_a_consumer_can_take_the_id),
         TEST(test_offsets_expire_only_without_members),
         TEST(test_records_that_an_earlier_release_has_left_end_with_the_id),
     };
