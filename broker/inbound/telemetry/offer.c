@@ -78,12 +78,17 @@ static void make_distinct(struct koffer *o)
     o->prefixes_n = n;
 }
 
+bool koffer_is_librdkafka(struct slice software_name)
+{
+    return slice_ends_with(software_name, "rdkafka") ||
+           slice_has_prefix(software_name, SLICE_LIT("confluent-kafka-"));
+}
+
 // librdkafka 2.5.0 aborts its process if it has none of the metrics (its issue 4833).
 static bool cannot_take_prefixes(const struct slice client[KSELECTORS])
 {
-    struct slice name = client[KSELECT_SOFTWARE_NAME], version = client[KSELECT_SOFTWARE_VERSION];
-    return (slice_eq_str(name, "librdkafka") ||
-            slice_has_prefix(name, SLICE_LIT("confluent-kafka-"))) &&
+    struct slice version = client[KSELECT_SOFTWARE_VERSION];
+    return koffer_is_librdkafka(client[KSELECT_SOFTWARE_NAME]) &&
            (slice_eq_str(version, "2.5.0") || slice_ends_with(version, "-2.5.0"));
 }
 

@@ -27,3 +27,4 @@ void koffers_fini(struct koffers *all);
 struct koffer koffer_for(struct koffers *all, const struct kmetadata *meta,
                          const struct slice client[KSELECTORS], struct arena *a);
 bool koffer_wants(const struct koffer *o, struct slice metric);
+bool koffer_is_librdkafka(struct slice software_name); // or a client that is built on it

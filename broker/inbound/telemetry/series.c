@@ -11,6 +11,14 @@
 
 #define INFO "reeve_broker_client_info"
 
+enum { SHARE_TO_FREE = 3 };
+
+struct kseries_share {
+    struct kname name; // first: the bytes of `id`
+    uint64_t id;
+    size_t bytes, sources_n;
+};
+
 struct kseries_family {
     struct kname name; // first
     LIST_ENTRY(kseries_family) link;
@@ -34,6 +42,7 @@ void kseries_init(struct kseries *s, uint64_t seed, size_t bytes_max)
 {
     *s = (struct kseries){.bytes_max = bytes_max};
     knames_init(&s->by_name, seed);
+    knames_init(&s->shares, seed);
 }
 
 void kseries_fini(struct kseries *s)
@@ -41,6 +50,43 @@ void kseries_fini(struct kseries *s)
     must(!s->n);
     must(!s->bytes);
     knames_fini(&s->by_name);
+    knames_fini(&s->shares);
+}
+
+// ---- shares
+
+static bool may_grow(size_t own, size_t more, size_t used, size_t max)
+{
+    return used + more <= max && own < SHARE_TO_FREE * (max - used);
+}
+
+// False: the share has too many sources. They would push the others out of the table of instances.
+static bool join_share(struct kseries *s, struct kseries_source *source, uint64_t id)
+{
+    struct kseries_share *x =
+        (struct kseries_share *)knames_get(&s->shares, slice_of(&id, sizeof(id)));
+    if (x && !may_grow(x->sources_n, 1, s->sources_n, KLIMIT_TELEMETRY_INSTANCES)) {
+        return false;
+    }
+    if (!x) {
+        x = mem_alloc(sizeof(*x));
+        *x = (struct kseries_share){.name.name = slice_of(&x->id, sizeof(x->id)), .id = id};
+        knames_put(&s->shares, &x->name);
+    }
+    x->sources_n++;
+    s->sources_n++;
+    source->share = x;
+    return true;
+}
+
+static void leave_share(struct kseries *s, struct kseries_share *x)
+{
+    s->sources_n--;
+    if (--x->sources_n == 0) {
+        must(!x->bytes);
+        knames_del(&s->shares, &x->name);
+        mem_free(x);
+    }
 }
 
 // ---- adding and removing
@@ -70,7 +116,8 @@ static struct kseries_family *family_of(struct kseries *s, struct slice name)
 static struct kseries_one *add(struct kseries *s, struct kseries_source *source, struct slice key)
 {
     size_t cost = cost_of(source, key);
-    if (s->bytes + cost > s->bytes_max || source->bytes + cost > KLIMIT_TELEMETRY_CLIENT_BYTES) {
+    if (!may_grow(source->share->bytes, cost, s->bytes, s->bytes_max) ||
+        source->bytes + cost > KLIMIT_TELEMETRY_CLIENT_BYTES) {
         return NULL;
     }
     struct kseries_one *x = mem_zalloc(sizeof(*x) + key.n);
@@ -83,6 +130,7 @@ static struct kseries_one *add(struct kseries *s, struct kseries_source *source,
     LIST_INSERT_HEAD(&x->family->all, x, of_family);
     x->family->n++;
     source->bytes += cost;
+    source->share->bytes += cost;
     s->bytes += cost;
     s->n++;
     return x;
@@ -108,6 +156,7 @@ static void drop(struct kseries *s, struct kseries_one *x)
     LIST_REMOVE(x, of_family);
     f->counters_n -= x->is_counter;
     x->source->bytes -= cost;
+    x->source->share->bytes -= cost;
     s->bytes -= cost;
     s->n--;
     mem_free(x);
@@ -132,6 +181,9 @@ void kseries_clear(struct kseries *s, struct kseries_source *source)
 {
     source->pushes++;
     drop_stale(s, source);
+    if (source->share) {
+        leave_share(s, source->share);
+    }
     knames_fini(&source->by_key);
     ktext_drop(&source->labels);
     *source = (struct kseries_source){0};
@@ -179,6 +231,10 @@ static bool spell_key(const struct kotlp_point *p, struct buf *key)
 void kseries_put(struct kseries *s, struct kseries_source *source, struct kpusher who,
                  const struct kotlp_metrics *m)
 {
+    if (!source->share && !join_share(s, source, who.share)) {
+        s->dropped[KDROP_LIMIT] += 1 + m->points_n + m->excess; // with the series INFO
+        return;
+    }
     struct buf key = {0};
     if (!source->pushes++) {
         source->labels = ktext_keep(who.identity);

@@ -4,6 +4,10 @@
 // which is one instance of a client, and to the family of all series with its name. A source has
 // the series of its last push, and a family exists while it has series.
 //
+// The sources of one user at one address have a common share of the room. A share can grow only
+// while it is less than three times what is free. So one share gets three quarters at most, the
+// next one three quarters of the rest, and small ones still find room beside them.
+//
 // A page of /metrics is written in parts, and clients push between them. The cursor of the page
 // moves from the heads of the lists to their tails, and whatever is new goes to a head. So a page
 // never has a family or a series twice, even if it is removed and added again meanwhile.
@@ -21,6 +25,7 @@ enum kdrop { KDROP_LIMIT, KDROP_INVALID, KDROP_UNSUPPORTED, KDROP_UNSUBSCRIBED, 
 // A zeroed struct is valid and empty.
 struct kseries_source {
     struct slice labels; // which tell it from all other sources
+    struct kseries_share *share;
     struct knames by_key;
     LIST_HEAD(, kseries_one) all;
     size_t bytes;
@@ -28,9 +33,10 @@ struct kseries_source {
 };
 
 struct kseries {
-    struct knames by_name;
+    struct knames by_name, shares;
     LIST_HEAD(, kseries_family) families;
     size_t n, bytes, bytes_max;
+    size_t sources_n;
     uint64_t dropped[KDROPS];
     struct {
         bool has_begun;
@@ -43,6 +49,7 @@ struct kseries {
 struct kpusher {
     struct slice identity; // for each series. Those of a source's first push stay
     struct slice details;  // only for the series reeve_broker_client_info
+    uint64_t share;        // the same for all sources of a share. That of the first push stays
 };
 
 void kseries_init(struct kseries *s, uint64_t seed, size_t bytes_max);

@@ -170,28 +170,41 @@ static struct mono after_interval(const struct ktelemetry *t, const struct visit
 
 // ---- GetTelemetrySubscriptions
 
-static void put_offer(const struct ktelemetry *t, const struct visit *v, struct arena *a,
-                      struct get_telemetry_subscriptions_response *to)
+static void put_offer(const struct ktelemetry *t, struct kmsg_uuid id, const struct koffer *offer,
+                      struct arena *a, struct get_telemetry_subscriptions_response *to)
 {
     static const int8_t codecs[] = {KBATCH_ZSTD, KBATCH_LZ4, KBATCH_GZIP, KBATCH_SNAPPY};
     *to = (struct get_telemetry_subscriptions_response){
-        .client_instance_id = v->instance->id,
-        .subscription_id = v->offer.id,
+        .client_instance_id = id,
+        .subscription_id = offer->id,
         .accepted_compression_types =
             memcpy(arena_alloc(a, sizeof(codecs)), codecs, sizeof(codecs)),
         .accepted_compression_types_n = sizeof(codecs),
-        .push_interval_ms = v->offer.interval_ms,
+        .push_interval_ms = offer->interval_ms,
         .telemetry_max_bytes = (int32_t)t->meta->set->telemetry_max_bytes,
         .delta_temporality = true,
-        .requested_metrics = v->offer.prefixes,
-        .requested_metrics_n = v->offer.prefixes_n};
+        .requested_metrics = offer->prefixes,
+        .requested_metrics_n = offer->prefixes_n};
+}
+
+// librdkafka writes a line to stderr when it gets an id, and its users take that for an error. It
+// accepts the id 0, which Java's clients do not, and asks again after the interval.
+static bool can_wait_for_id(const struct ktelemetry *t, const struct kclient_facts *who)
+{
+    return !t->meta->entities.subscriptions_n && koffer_is_librdkafka(who->software_name);
 }
 
 void ktelemetry_subscribe(struct ktelemetry *t, const struct kclient_facts *who,
                           const struct get_telemetry_subscriptions_request *q, struct arena *a,
                           struct get_telemetry_subscriptions_response *to)
 {
-    struct kmsg_uuid id = is_at_most(q->client_instance_id, 0) ? make_id(t) : q->client_instance_id;
+    bool is_new = is_at_most(q->client_instance_id, 0);
+    if (is_new && can_wait_for_id(t, who)) {
+        put_offer(t, q->client_instance_id,
+                  &(struct koffer){.interval_ms = KSUBSCRIPTION_INTERVAL_MS}, a, to);
+        return;
+    }
+    struct kmsg_uuid id = is_new ? make_id(t) : q->client_instance_id;
     struct visit v;
     to->error_code = KERR_THROTTLING_QUOTA_EXCEEDED;
     if (!begin_visit(t, who, id, a, &v)) {
@@ -200,7 +213,7 @@ void ktelemetry_subscribe(struct ktelemetry *t, const struct kclient_facts *who,
     if (!is_early(t, v.instance->next_subscribe)) {
         v.instance->next_subscribe = after_interval(t, &v);
         v.instance->next_push = (struct mono){0}; // Clients choose the time of their first push.
-        put_offer(t, &v, a, to);
+        put_offer(t, id, &v.offer, a, to);
     }
     end_visit(t, &v);
 }
@@ -232,8 +245,9 @@ static void put_series(struct ktelemetry *t, const struct visit *v, struct slice
     }
     kspell_label("user", user, &details);
     uint64_t dropped = t->series.dropped[KDROP_LIMIT];
+    uint64_t share = hash_bytes(v->instance->user, v->client[KSELECT_SOURCE_ADDRESS]);
     kseries_put(&t->series, &v->instance->source,
-                (struct kpusher){buf_slice(&identity), buf_slice(&details)}, m);
+                (struct kpusher){buf_slice(&identity), buf_slice(&details), share}, m);
     if (t->series.dropped[KDROP_LIMIT] > dropped) {
         log_some(&t->loop->env->log, LOG_WARN, LOG_ONE, 0,
                  "/metrics has no room for all metrics of the client %.*s; subscribe to fewer "

@@ -295,6 +295,25 @@ static void test_old_releases_of_librdkafka_are_unharmed(void **state)
     assert_int_equal(ask(x, (struct kmsg_uuid){0})->requested_metrics_n, 0);
 }
 
+static void test_librdkafka_gets_no_id_before_the_first_subscription(void **state)
+{
+    static const struct kmsg_uuid none;
+    struct rig *x = *state;
+    krig_tell_entity(x->r, "client-metrics/all", NULL, 0);
+    assert_memory_not_equal(&ask(x, none)->client_instance_id, &none, sizeof(none));
+    x->conn = krig_connect(x->r);
+    krig_ask(x->r, x->conn, KAPI_api_versions, 3, 1,
+             &(struct api_versions_request){.client_software_name = S("librdkafka"),
+                                            .client_software_version = S("2.8.0")});
+    krig_answer(x->r, x->conn, KAPI_api_versions, 3, 1);
+    const struct get_telemetry_subscriptions_response *a = ask(x, none);
+    assert_int_equal(a->error_code, 0);
+    assert_int_equal(a->push_interval_ms, 300000);
+    assert_memory_equal(&a->client_instance_id, &none, sizeof(none));
+    subscribe(x, "client-metrics/all", "*", "", "1000");
+    assert_memory_not_equal(&ask(x, none)->client_instance_id, &none, sizeof(none));
+}
+
 // ---- the page
 
 static void test_deltas_add_up_and_absent_series_go(void **state)
@@ -385,10 +404,54 @@ static void test_series_are_bounded(void **state)
         }
         assert_int_equal(push(x, new_client(x)), 0);
         assert_int_equal(s->n + s->dropped[KDROP_LIMIT], client * (POINTS + 1));
-        size_t most = client == 1 ? KLIMIT_TELEMETRY_CLIENT_BYTES : s->bytes_max;
-        assert_in_range(s->bytes, most - 1000, most);
+        size_t most = client == 1 ? KLIMIT_TELEMETRY_CLIENT_BYTES : s->bytes_max / 4 * 3;
+        assert_in_range(s->bytes, most - 1000, most + (client > 1 ? 1000 : 0));
     }
     assert_true(strlen(page(x)) < s->bytes_max);
+}
+
+// Pushes a point as a new instance.
+static void push_from(struct rig *x, const char *user, const char *address, const char *name)
+{
+    struct arena mem = {0};
+    struct kclient_facts who = {.user = slice_str(user), .address = slice_str(address)};
+    struct get_telemetry_subscriptions_response a = {0};
+    ktelemetry_subscribe(x->t, &who, &(struct get_telemetry_subscriptions_request){0}, &mem, &a);
+    add_point(&x->points, name, GAUGE, "", 1);
+    struct push_telemetry_request q = {.client_instance_id = a.client_instance_id,
+                                       .subscription_id = a.subscription_id,
+                                       .metrics = buf_slice(&x->points)};
+    assert_int_equal(ktelemetry_push(x->t, &who, &q, &mem), 0);
+    buf_clear(&x->points);
+    arena_fini(&mem);
+}
+
+static void check_a_flood_leaves_room(struct rig *x, int instances)
+{
+    push_from(x, "ann", "192.0.2.1", "before");
+    for (int i = 0; i < instances; i++) {
+        push_from(x, "eve", "192.0.2.1", "flood");
+    }
+    assert_true(x->t->series.dropped[KDROP_LIMIT] > 0);
+    push_from(x, "ann", "192.0.2.1", "other.user");
+    push_from(x, "eve", "192.0.2.2", "other.address");
+    assert_shows(x, "client_before{");
+    assert_shows(x, "client_other_user{");
+    assert_shows(x, "client_other_address{");
+    krig_pass_ms(x->r, 60000);
+    assert_int_equal(x->t->series.shares.n, 0);
+}
+
+static void test_one_client_cannot_take_all_bytes(void **state)
+{
+    struct rig *x = *state;
+    x->t->series.bytes_max = 100000;
+    check_a_flood_leaves_room(x, 1000);
+}
+
+static void test_one_client_cannot_take_all_instances(void **state)
+{
+    check_a_flood_leaves_room(*state, KLIMIT_TELEMETRY_INSTANCES + 10);
 }
 
 static void test_idle_clients_make_room_first(void **state)
@@ -415,10 +478,13 @@ int main(void)
         TEST(test_codecs_and_sizes),
         TEST(test_an_instance_belongs_to_its_user),
         TEST(test_old_releases_of_librdkafka_are_unharmed),
+        TEST(test_librdkafka_gets_no_id_before_the_first_subscription),
         TEST(test_deltas_add_up_and_absent_series_go),
         TEST(test_a_client_forges_nothing),
         TEST(test_a_page_in_parts_has_nothing_twice),
         TEST(test_series_are_bounded),
+        TEST(test_one_client_cannot_take_all_bytes),
+        TEST(test_one_client_cannot_take_all_instances),
         TEST(test_idle_clients_make_room_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
