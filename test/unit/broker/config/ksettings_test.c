@@ -56,13 +56,16 @@ static void test_settings(void **state)
     buf_fini(&why);
 }
 
-static void test_wrong_values_for_groups_do_not_stop_the_start(void **state)
+static void test_wrong_values_that_were_ignored_do_not_stop_the_start(void **state)
 {
     (void)state;
     struct ksettings s;
     struct buf warnings = {0}, why = {0};
-    const char *text = "group.share.max.size=many\ngroup.consumer.assignors=com.example.Mine\n";
+    const char *text = "group.share.max.size=many\ngroup.consumer.assignors=com.example.Mine\n"
+                       "quota.window.num=0\nquota.window.size.seconds=\n";
     assert_int_equal(read(&s, text, &warnings, &why), ERR_OK);
+    assert_int_equal(s.quota_windows, 11);
+    assert_int_equal(s.quota_window_s, 1);
     assert_int_equal(s.share_members_max, 200);
     assert_int_equal(s.assignors, 1 << KGROUP_UNIFORM | 1 << KGROUP_RANGE);
     assert_non_null(strstr((char *)warnings.p, "f:1: group.share.max.size has no effect"));
@@ -338,7 +341,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_settings),
-        cmocka_unit_test(test_wrong_values_for_groups_do_not_stop_the_start),
+        cmocka_unit_test(test_wrong_values_that_were_ignored_do_not_stop_the_start),
         cmocka_unit_test(test_warnings),
         cmocka_unit_test(test_no_key_is_ignored_silently),
         cmocka_unit_test(test_changed_values),
