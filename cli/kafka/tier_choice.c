@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/slice_text.h"
+#include "broker/base/token_entity.h"
 #include "cli/kafka/tier_restore.h"
 
 // A later --at is taken for a wrong time zone. It would restore the mistake that is to be undone.
@@ -460,6 +461,21 @@ static void add_mixture(struct krestore *r)
     }
 }
 
+// A token may have been removed because its secret had leaked.
+static void warn_of_tokens(struct krestore *r)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < r->saved->entities_n; i++) {
+        n += slice_has_prefix(r->saved->entities[i].path, SLICE_LIT(KTOKEN_FOLDER));
+    }
+    if (n && !r->k->args.n) {
+        out_note(&r->k->out,
+                 "WARNING: the backup has %d delegation token%s. One that was removed after the "
+                 "backup becomes valid again; check `reeve kafka token list` after the restore",
+                 n, n == 1 ? "" : "s");
+    }
+}
+
 static void tell(struct krestore *r)
 {
     struct kshell *k = r->k;
@@ -478,6 +494,7 @@ static void tell(struct krestore *r)
     } else if (c->flaw.n) {
         out_note(&k->out, "WARNING: no point is complete. %s", kshell_text(k, c->flaw));
     }
+    warn_of_tokens(r);
     for (int32_t i = 0; i < c->gaps_n; i++) {
         const char *gap = kshell_text(k, c->gaps[i]);
         if (concerns(r, gap)) {

@@ -159,18 +159,21 @@ def test_tokens_are_in_the_backup_in_a_bucket(tmp_path):
         tokens = samples(c.start().nodes[0])
         points.wait_all_saved(c)
     with cluster("b") as c:
-        assert points.restore(c.start())["losses"] == []
+        plan = kshell.Shell(c.start().addresses).run("tier", "restore", "--dry-run")
+        assert b"was removed after the backup becomes valid again" in plan.stderr
+        assert points.restore(c)["losses"] == []
         check_kept(c, tokens)
 
 
-def test_tokens_move_in_from_a_service(tmp_path, make_server):
+def test_tokens_move_in_from_a_service_and_out(tmp_path, make_server):
     server = make_server({})
     with listen(Cluster(tmp_path, ["broker,controller"])) as c:
         (node,) = c.nodes
         inside, service = node.properties, {"zookeeper.connect": f"{server.hosts}/kafka"}
-        node.properties = {**inside, **service, "process.roles": None,
-                           "controller.quorum.voters": None, "controller.listener.names": None,
-                           "listeners": re.sub(r",CONTROLLER[^,]*", "", inside["listeners"])}
+        outside = {**inside, **service, "process.roles": None,
+                   "controller.quorum.voters": None, "controller.listener.names": None,
+                   "listeners": re.sub(r",CONTROLLER[^,]*", "", inside["listeners"])}
+        node.properties = outside
         tokens = samples(node.start())
         node.stop()
         node.properties = {**inside, **service}
@@ -180,6 +183,50 @@ def test_tokens_move_in_from_a_service(tmp_path, make_server):
         node.stop()
         node.properties = inside
         check_kept(c.start(), tokens)
+
+        removed = tokens[min(tokens)]
+        assert not error(expire(node, removed))
+        tokens = samples(node)
+        node.stop()
+        node.properties = {**inside, **service}
+        server.start()
+        node.start()
+        argv = [releases.binary(REEVE), "move", "out", tmp_path / "snapshot", node.file]
+        with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as move:
+            try:
+                assert b"has the metadata" in move.stdout.readline()
+                server.stop()
+                subprocess.run([kshell.BIN, "restore", "--replace", tmp_path / "snapshot",
+                                server.write_config()], check=True)
+                server.start()
+                assert move.wait(60) == 0
+            finally:
+                move.kill()
+        node.stop()
+        node.properties = outside
+        check_kept(c.start(), tokens)
+        assert not logs_in(node, removed)
+
+
+@pytest.mark.long
+def test_a_rollback_keeps_what_the_earlier_release_does_not_know(tmp_path):
+    def roll(program):
+        for node in c.nodes:
+            node.stop()
+            node.start(program)
+
+    with listen(Cluster(tmp_path, ["broker,controller"] * 3)) as c:
+        one = c.start().nodes[0]
+        tokens, shell = samples(one), kshell.Shell(c.addresses)
+        shell.ok("config", "set", "--client-metrics", "all", "metrics=*")
+        shell.ok("config", "set", "--all-brokers", "topic.policy.names=ok.*")
+        roll(releases.V0_3)
+        shell.ok("config", "set", "--all-brokers", "log.retention.ms=1d")
+        shell.ok("topic", "create", "old")
+        roll(REEVE)
+        check_kept(c, tokens)
+        assert "*" in shell.ok("config", "get", "--client-metrics", "all")
+        assert b"topic.policy.names" in shell.run("topic", "create", "new").stderr
 
 
 # ---- with Apache Kafka
