@@ -6,6 +6,7 @@
 //
 // A command and the active controller may do that at the same time. So each write expects the
 // serial number that the book had before the source was asked, or that of the previous write.
+#include "broker/config/oauth.h"
 #include "broker/replication/link/job.h"
 #include "broker/replication/link_rules/rights_plan.h"
 
@@ -235,6 +236,25 @@ static void warn_of_narrowing(struct acls *x)
     }
 }
 
+// The copy of such a denial applies to nobody, while the copies of the permissions do apply.
+static void warn_of_groups(struct acls *x)
+{
+    const struct ksettings *set = x->job.keeper->meta->set;
+    if (koauth_reads_groups(set)) {
+        return;
+    }
+    for (size_t i = 0; i < x->survey.source.n; i++) {
+        const struct kright *r = &x->survey.source.v[i];
+        if (r->acl.permission == KACL_DENY && kacl_group_of(r->acl.principal).n) {
+            klink_trouble(&x->job,
+                          "%s has no effect here, because broker %d has no "
+                          "sasl.oauthbearer.groups.claim.name",
+                          describe(r, &x->job.task.mem), (int)set->broker_id);
+            return;
+        }
+    }
+}
+
 // ---- the plan
 
 static void begin(struct ktask *t);
@@ -259,6 +279,7 @@ static void finish(struct acls *x)
     note_gaps(&x->job, &x->plan);
     if (x->is_last) {
         warn_of_narrowing(x);
+        warn_of_groups(x);
     }
 }
 

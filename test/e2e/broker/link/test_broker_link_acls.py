@@ -110,6 +110,20 @@ def test_no_revocation_is_lost_on_the_way_there_and_back(sites):
     wait_acls(there, "T:t:kept")
 
 
+@pytest.mark.parametrize("claim", [{}, {"sasl.oauthbearer.groups.claim.name": "groups"}])
+def test_a_denial_for_a_group_needs_the_claim(sites, claim):
+    source, target = sites(ONE, ONE, properties={**AUTHORIZER, **claim})
+    source.topic("t")
+    source.client.ask("create_acls", 1, creations=[
+        {**entry("T:*:u"), "principal": "Group:staff"},
+        {**entry("T:t~:!u"), "principal": "Group:guests"}])
+    link = Link(target, "east").create(source, "t", copies_acls=1)
+    wait_acls(link, "T:t:Group:staff T:t:!Group:guests")
+    link.wait_copied("t")
+    warnings = " ".join(link.send(PROMOTE + DRY_RUN)["warnings"])
+    assert ("forbids Group:guests" in warnings) == (not claim)
+
+
 def test_a_mirror_stays_closed_without_its_last_acl(sites):
     source, = sites(ONE, properties=AUTHORIZER)
     target, = sites(ONE, properties={**AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})

@@ -227,6 +227,19 @@ static void a_range_of_hosts_that_kafka_ignores(void **state)
     expect(r, 0, "WARN the ACL for User:a on Topic t will apply to the hosts 10.0.0.0/8");
 }
 
+static void an_acl_for_a_group_that_kafka_ignores(void **state)
+{
+    struct rig *r = *state;
+    struct kraft_record record = kraft_record_of(KRAFT_ACL_RECORD);
+    record.acl = (struct acl_record){
+        {{1}},          KACL_TOPIC, SLICE_LIT("t"), KACL_LITERAL, SLICE_LIT("Group:a"),
+        SLICE_LIT("*"), KACL_READ,  KACL_ALLOW};
+    apply(r, &record);
+    expect(r, 0, NULL);
+    ksettings_set(&r->set, SLICE_LIT("sasl.oauthbearer.groups.claim.name"), SLICE_LIT("groups"));
+    expect(r, 0, "WARN the ACL for Group:a on Topic t will apply to the tokens with this group");
+}
+
 static void groups_that_a_key_has_turned_on(void **state)
 {
     enum { LEVEL_4_0 = 25, LEVEL_4_2 = 29 };
@@ -278,6 +291,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(settings, begin, end),
         cmocka_unit_test_setup_teardown(only_a_broker_needs_a_store, begin, end),
         cmocka_unit_test_setup_teardown(a_range_of_hosts_that_kafka_ignores, begin, end),
+        cmocka_unit_test_setup_teardown(an_acl_for_a_group_that_kafka_ignores, begin, end),
         cmocka_unit_test_setup_teardown(groups_that_a_key_has_turned_on, begin, end),
         cmocka_unit_test_setup_teardown(many_warnings_hide_no_obstacle, begin, end),
     };

@@ -106,6 +106,25 @@ static void test_a_resource_that_is_open_without_acls(void **state)
     assert_warns(&l, "opens it to everybody");
 }
 
+static void test_a_group_of_the_brokers(void **state)
+{
+    (void)state;
+    struct kmanage_acl allow = CLUSTER(ALLOW, "", CLUSTER_ACTION, "*");
+    struct kmanage_acl deny = CLUSTER(DENY, "", ALL, "*");
+    allow.acl.principal = deny.acl.principal = SLICE_LIT("Group:nodes");
+    const struct klockout_acls changes[] = {{&allow, NULL, &allow, 1, 0, 1},
+                                            {&allow, &deny, NULL, 1, 1, 0}};
+    for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++) {
+        struct klockout l = begin("", false);
+        klockout_check_acls(&l, &changes[i]);
+        assert_warns(&l, NULL);
+        l = begin("", false);
+        set.listeners->sasl.own_mechanism = KSASL_OAUTHBEARER;
+        klockout_check_acls(&l, &changes[i]);
+        assert_warns(&l, "whose token has the group nodes");
+    }
+}
+
 static void test_users(void **state)
 {
     (void)state;
@@ -127,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_acls),
         cmocka_unit_test(test_a_resource_that_is_open_without_acls),
+        cmocka_unit_test(test_a_group_of_the_brokers),
         cmocka_unit_test(test_users),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
