@@ -241,6 +241,7 @@ static void take_published(struct plog_entry *e)
 void plog_dir_on_open(struct plog *log)
 {
     lock(log->dir);
+    log->dir->has_opened = true;
     publish(log);
     log->entry->is_open = log->entry->recovered = true;
     unlock(log->dir, ERR_OK);
@@ -279,9 +280,11 @@ static enum err write_checkpoint(struct plog_dir *d, enum plog_checkpoint kind)
     buf_fmt(&text, "0\n%zu\n", n);
     buf_put_slice(&text, buf_slice(&lines));
     buf_fini(&lines);
+    // A start that is refused must leave Kafka's files as they are, without adding the checksum.
+    bool is_untouched = !d->has_opened && slice_eq(buf_slice(&text), buf_slice(&d->written[kind]));
     plog_lines_seal(&text);
     bool none = n == 0 && d->written[kind].n == 0; // no entries and no file
-    if (none || slice_eq(buf_slice(&text), buf_slice(&d->written[kind]))) {
+    if (none || is_untouched || slice_eq(buf_slice(&text), buf_slice(&d->written[kind]))) {
         buf_fini(&text);
         return ERR_OK;
     }

@@ -75,6 +75,7 @@ struct plog_dir {
     _Atomic int64_t removal_lines; // for remove.c: since the last checkpoint
     pthread_mutex_t mutex;         // guards the fields below, and the entries
     bool unclean;                // a log was closed in such a way that the next start must check it
+    bool has_opened;             // a log has been open since the start
     struct plog_entry **entries; // sorted by topic and partition
     size_t n, cap;
     struct buf written[PLOG_CHECKPOINTS]; // the content of each checkpoint file
