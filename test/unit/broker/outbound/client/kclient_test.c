@@ -414,7 +414,7 @@ static void test_envelopes(void **state)
 {
     (void)state;
     static const struct kcaller alice = {
-        SLICE_LIT("User"), SLICE_LIT("alice"), {4, {10, 0, 0, 7}, 0}};
+        SLICE_LIT("User"), SLICE_LIT("alice"), {4, {10, 0, 0, 7}, 0}, SLICE_NULL};
     start("1");
     t.caller = &alice;
     r->nodes[3].lacks = KAPI_envelope;
