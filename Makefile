@@ -224,7 +224,7 @@ $(BUILD)/reeve-decode: $(patsubst %,$(BUILD)/rel/obj/%.o,broker/outbound/decode/
 
 # Clang takes half a second for each object, so layers and rigs that no fuzzer uses are left out.
 FUZZED   := $(addprefix broker/,cluster/format cluster/kraft outbound/decode \
-            outbound/bucket inbound/telemetry \
+            outbound/bucket inbound/telemetry auth/aws \
             $(addprefix coordination/group/,streams share consumer modern classic offsets common) \
             $(addprefix coordination/,group share_state assign frame) \
             $(addprefix storage/,tier compact scrub log producers segment files batch) \

@@ -34,19 +34,6 @@ void kquorum_findings_init(struct kquorum *q)
     kloop_after(&q->loop, &q->findings.timer, 0);
 }
 
-void kquorum_findings_on_hello(struct kquorum *q)
-{
-    const struct knode *worst = NULL;
-    for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
-        bool counts = !q->set->is_controller || kvoters_have(&q->member.voters, n->report.id);
-        worst = counts && n->certificates > (worst ? worst->certificates : 0) ? n : worst;
-    }
-    if (q->set->is_broker) {
-        q->port.is_certificate_urgent = worst && worst->certificates > KFINDING_NOTICE + 1;
-        q->port.certificate_of = worst ? worst->report.id + 1LL : 0;
-    }
-}
-
 void kquorum_findings_put_metrics(const struct kquorum *q, struct prom *p)
 {
     struct ktls_survey tls = {0};

@@ -385,7 +385,6 @@ struct kquorum_findings {
 };
 
 void kquorum_findings_init(struct kquorum *q);
-void kquorum_findings_on_hello(struct kquorum *q); // on every node
 void kquorum_findings_put_metrics(const struct kquorum *q, struct prom *p);
 
 // ---- metrics.c

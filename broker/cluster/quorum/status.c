@@ -89,6 +89,20 @@ static void learn(struct kquorum *q, const struct hello_address *a, bool is_own)
     }
 }
 
+// Tells this node's broker whose certificate expires first.
+static void note_certificates(struct kquorum *q)
+{
+    const struct knode *worst = NULL;
+    for (const struct knode *n = q->nodes.v; n < q->nodes.v + q->nodes.n; n++) {
+        bool counts = !q->set->is_controller || kvoters_have(&q->member.voters, n->report.id);
+        worst = counts && n->certificates > (worst ? worst->certificates : 0) ? n : worst;
+    }
+    if (q->set->is_broker) {
+        q->port.is_certificate_urgent = worst && worst->certificates > KFINDING_NOTICE + 1;
+        q->port.certificate_of = worst ? worst->report.id + 1LL : 0;
+    }
+}
+
 const char *khello_take(struct kquorum *q, const struct hello_status *s, struct arena *mem)
 {
     const char *why = check(q, s, mem);
@@ -124,7 +138,7 @@ const char *khello_take(struct kquorum *q, const struct hello_status *s, struct 
         n->report = report;
         n->wants_vote = s->wants_vote;
         n->certificates = s->certificates;
-        kquorum_findings_on_hello(q);
+        note_certificates(q);
         n->file = kcommon_decode(&(struct slice){s->common.p, s->common.n});
         snprintf(n->cluster_id, sizeof(n->cluster_id), "%.*s", SLICE_ARG(s->cluster_id));
     }
