@@ -207,8 +207,10 @@ enum {
     // partitions of the repartition topics can take the product of both.
     KLIMIT_SUBTOPOLOGIES = 2000,
     KLIMIT_TOPOLOGY_TOPICS = 20000,
-    // Partitions that a heartbeat's response lists for the endpoints of a streams group.
-    KLIMIT_ENDPOINT_PARTITIONS = 200000,
+    // Of the endpoints of a streams group with their partitions. Each member gets the whole list.
+    KLIMIT_ENDPOINT_BYTES = 8 << 20,
+    // Of a member of a streams group. Kafka Streams allows five.
+    KLIMIT_CLIENT_TAGS = 100,
     // Topics of all members of a group, where those with the same subscribers count as one.
     KLIMIT_ASSIGNOR_TOPICS = 500000,
     // Of such groups' records that wait for one partition's replicas, with the held responses.

@@ -8,6 +8,7 @@
 #include "base/slice_text.h"
 #include "broker/base/text.h"
 #include "broker/coordination/group/streams/streams.h"
+#include "broker/limits.h"
 
 enum { VERSION_MISSING_TAGS = 1 };
 
@@ -264,13 +265,14 @@ static void note_shutdown(const struct heartbeat *h)
     }
 }
 
-// The offsets are only hints, so they are dropped if there is no room for them.
+// The offsets are only hints, so they are dropped before they take the room of members and tasks.
 static void keep_offsets(struct kmodern_member *m, struct slice *to,
                          struct streams_task_offsets from)
 {
     if (from.of) {
         struct slice bytes = kstreams_pack(m->group->coord, &kmsg_streams_task_offsets, &from);
-        bool fits = bytes.n <= to->n || !kmemory_check_members(m->group, 2 * bytes.n);
+        bool fits = m->group->members_bytes - to->n + bytes.n <= KLIMIT_GROUP_MEMBERS_BYTES / 4 &&
+                    (bytes.n <= to->n || !kmemory_check_members(m->group, 2 * bytes.n));
         ktext_set(to, fits ? bytes : SLICE_NULL);
         kstreams_count_member(m);
     }

@@ -4,6 +4,7 @@
 // GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid
 #include "broker/base/text.h"
 #include "broker/coordination/group/streams/streams.h"
+#include "broker/limits.h"
 
 static bool has_pattern(const struct streams_topology *t)
 {
@@ -40,6 +41,8 @@ static const char *fault_of(const struct streams_group_heartbeat_request *q)
         {q->member_epoch < KMODERN_STATIC_LEAVE,
          "MemberEpoch must be greater than or equal to -2."},
         {lists && lists < KSTREAMS_ROLES, "If one task-type is non-null, all must be non-null."},
+        {q->client_tags_n > KLIMIT_CLIENT_TAGS,
+         "The member exceeds a limit (" KLIMIT_NAME(CLIENT_TAGS) ")."},
         {!joins && q->topology, "Topology can only be provided when (re-)joining."},
     };
     for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
@@ -55,6 +58,9 @@ static const char *fault_of_topology(const struct streams_topology *t, struct ar
     const char *limit = ktopology_check_size(t);
     if (limit) {
         return arena_fmt(mem, "The topology exceeds a limit (%s).", limit);
+    }
+    if (t->epoch < 0) { // it would pass for a stale topology, which is not compared
+        return "The topology epoch is negative.";
     }
     for (int32_t i = 0; i < t->subtopologies_n; i++) {
         for (int32_t k = 0; k < t->subtopologies[i].state_changelog_topics_n; k++) {

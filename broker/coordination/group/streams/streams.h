@@ -41,9 +41,9 @@ struct kstreams_group {
 };
 
 struct kstreams_member {
-    struct slice record;  // the value of its record METADATA
-    struct slice process; // a copy
-    bool has_endpoint;
+    struct slice record;              // the value of its record METADATA
+    struct slice process;             // a copy
+    struct streams_endpoint endpoint; // a copy; its host is null if it has none
     // The rest is not stored.
     bool knows_endpoints;              // it has joined, or got them, since the load
     struct slice offsets, end_offsets; // as last reported, each in a streams_task_offsets

@@ -53,7 +53,7 @@ void kstreams_count_member(struct kmodern_member *m)
 {
     const struct kstreams_member *s = m->streams;
     m->own_bytes = s ? sizeof(*s) + 4 * (size_t)KMEMORY_OVERHEAD + s->record.n + s->process.n +
-                           s->offsets.n + s->end_offsets.n
+                           s->endpoint.host.n + s->offsets.n + s->end_offsets.n
                      : 0;
     kmemory_count_modern_member(m, true);
 }
@@ -64,13 +64,19 @@ static void note_endpoints(struct kgroup *g, bool have_changed)
     *epoch = !have_changed ? *epoch : *epoch < INT32_MAX ? *epoch + 1 : 0;
 }
 
-static bool is_same_endpoint(const struct streams_endpoint *a, const struct streams_endpoint *b)
+static void set_endpoint(struct kmodern_member *m, const struct streams_endpoint *v)
 {
-    return a && b ? slice_eq(a->host, b->host) && a->port == b->port : a == b;
+    struct streams_endpoint *own = &m->streams->endpoint;
+    struct streams_endpoint to = v ? *v : (struct streams_endpoint){0};
+    note_endpoints(m->group,
+                   !own->host.p != !v || !slice_eq(own->host, to.host) || own->port != to.port);
+    ktext_set(&own->host, to.host);
+    own->port = to.port;
 }
 
 static void drop_member(struct kmodern_member *m)
 {
+    set_endpoint(m, NULL);
     ktext_drop(&m->streams->record);
     ktext_drop(&m->streams->process);
     ktext_drop(&m->streams->offsets);
@@ -86,14 +92,11 @@ static void apply_metadata(struct kgroup *g, struct slice id,
     struct kmodern_member *m = kmodern_find(g, id);
     if (!v) {
         if (m && m->streams) {
-            note_endpoints(g, m->streams->has_endpoint);
             drop_member(m);
         }
         kmodern_set_metadata(g, id, NULL);
         return;
     }
-    note_endpoints(
-        g, !is_same_endpoint(kstreams_metadata_of(g->coord, m)->user_endpoint, v->user_endpoint));
     kmodern_set_metadata(
         g, id,
         &(struct kmodern_metadata){.instance_id = v->instance_id,
@@ -103,7 +106,7 @@ static void apply_metadata(struct kgroup *g, struct slice id,
     ktext_set(&m->streams->record,
               kstreams_pack(g->coord, &kmsg_streams_group_member_metadata_value, v));
     ktext_set(&m->streams->process, v->process_id);
-    m->streams->has_endpoint = v->user_endpoint != NULL;
+    set_endpoint(m, v->user_endpoint);
     kstreams_count_member(m);
 }
 
@@ -112,7 +115,7 @@ static void apply_current(struct kgroup *g, struct slice id,
 {
     struct kmodern_current to = v ? kstreams_decode_current(g, v) : (struct kmodern_current){0};
     const struct kmodern_member *m = kmodern_find(g, id);
-    note_endpoints(g, m && m->streams && m->streams->has_endpoint &&
+    note_endpoints(g, m && m->streams && m->streams->endpoint.host.p &&
                           !kmodern_partitions_equal(m->current.assigned, to.assigned));
     kmodern_set_current(g, id, v ? &to : NULL);
 }

@@ -332,6 +332,18 @@ static void test_the_first_topology_stays(void **unused)
     BEAT("c", 0, NULL, "GROUP_MAX_SIZE_REACHED");
 }
 
+// The handler authorizes the topics of the request. A lower epoch spares them the comparison with
+// the group's topology, and applications have the epoch 0.
+static void test_a_negative_topology_epoch_is_no_way_into_a_group(void **unused)
+{
+    (void)unused;
+    BEAT("a", 0, NULL, "2 [0_0 0_1]");
+    struct request *q = request_of("b", 0, NULL);
+    q->topology = &(struct streams_topology){.epoch = -1};
+    EXPECT(q, "STREAMS_INVALID_TOPOLOGY");
+    assert_string_equal(state(), "streams Stable");
+}
+
 static void test_a_shutdown_lasts_until_the_group_is_empty(void **unused)
 {
     (void)unused;
@@ -371,6 +383,38 @@ static void test_too_many_tasks_are_explained(void **unused)
                            "GROUP_MEMBERS_BYTES"));
 }
 
+static void test_client_tags_are_limited(void **unused)
+{
+    (void)unused;
+    struct request *q = request_of("a", 0, NULL);
+    q->client_tags = kmsg_make(&mem, &kmsg_streams_key_value, KLIMIT_CLIENT_TAGS + 1);
+    for (; q->client_tags_n <= KLIMIT_CLIENT_TAGS; q->client_tags_n++) {
+        q->client_tags[q->client_tags_n].key = slice_str(arena_fmt(&mem, "%d", q->client_tags_n));
+    }
+    EXPECT(q, "INVALID_REQUEST");
+    q->client_tags_n--;
+    EXPECT(q, "2 [0_0 0_1]");
+}
+
+static void test_reported_offsets_leave_room_for_members_and_tasks(void **unused)
+{
+    (void)unused;
+    enum { OFFSETS = 100, ID_BYTES = 10000 };
+    struct streams_task_offset *offsets = kmsg_make(&mem, &kmsg_streams_task_offset, OFFSETS);
+    for (int i = 0; i < OFFSETS; i++) {
+        offsets[i].subtopology_id = slice_of(arena_zalloc(&mem, ID_BYTES), ID_BYTES);
+    }
+    for (int i = 0; i < KLIMIT_GROUP_MEMBERS_BYTES / OFFSETS / ID_BYTES; i++) {
+        struct request *q = request_of(arena_fmt(&mem, "m%d", i), 0, NULL);
+        q->task_offsets = offsets;
+        q->task_offsets_n = OFFSETS;
+        assert_int_equal(ask(q)->error_code, KERR_NONE);
+    }
+    kgroup_rig_topic(&rig, "in", 1, 30000);
+    kgroup_rig_topic(&rig, "log", 2, 30000);
+    assert_int_equal(ask(request_of("a", 0, NULL))->status_n, 0);
+}
+
 // ---- endpoints
 
 static void test_members_learn_of_each_change_of_endpoints(void **unused)
@@ -394,6 +438,53 @@ static void test_members_learn_of_each_change_of_endpoints(void **unused)
     a = ask(b);
     assert_non_null(a->partitions_by_user_endpoint);
     assert_int_equal(a->partitions_by_user_endpoint_n, 0);
+}
+
+// Of several entries for an endpoint, some releases of Kafka Streams keep one (KAFKA-20782).
+static void test_the_threads_of_an_endpoint_have_one_entry(void **unused)
+{
+    (void)unused;
+    kgroup_rig_topic(&rig, "in", 1, 3);
+    kgroup_rig_topic(&rig, "log", 2, 3);
+    static const char *const ids[] = {"a1", "b", "a2"};
+    const struct response *a = NULL;
+    for (int i = 0; i < 6; i++) { // they join again, and so give up their tasks
+        struct request *q = request_of(ids[i % 3], 0, NULL);
+        q->user_endpoint = &(struct streams_endpoint){SLICE_LIT("host"), (int16_t)*ids[i % 3]};
+        a = ask(q);
+    }
+    const struct streams_group_heartbeat_response_endpoint *x = a->partitions_by_user_endpoint;
+    assert_int_equal(a->partitions_by_user_endpoint_n, 2);
+    assert_int_equal(x[0].user_endpoint.port, 'a');
+    assert_int_equal(x[0].active_partitions_n, 1);
+    assert_int_equal(x[0].active_partitions->partitions_n, 2);
+    assert_int_equal(x[1].active_partitions->partitions_n, 1);
+}
+
+static void test_the_names_of_topics_count_for_the_size_of_the_endpoints(void **unused)
+{
+    (void)unused;
+    enum {
+        NAMES = 3000,
+        NAME_BYTES = 249,
+        MEMBERS = KLIMIT_ENDPOINT_BYTES / NAMES / NAME_BYTES + 1
+    };
+    const char *name = arena_fmt(&mem, "%0*d", NAME_BYTES, 0);
+    kgroup_rig_topic(&rig, name, 3, MEMBERS);
+    struct streams_topology *t = ktopology_of_text("in", &mem);
+    struct streams_subtopology *s = t->subtopologies;
+    s->source_topics = arena_alloc(&mem, NAMES * sizeof(struct slice));
+    for (s->source_topics_n = 0; s->source_topics_n < NAMES; s->source_topics_n++) {
+        s->source_topics[s->source_topics_n] = slice_str(name);
+    }
+    for (int i = 0; i < 2 * MEMBERS; i++) {
+        struct request *q = request_of(arena_fmt(&mem, "m%d", i % MEMBERS), 0, NULL);
+        q->topology = t;
+        q->user_endpoint = &(struct streams_endpoint){SLICE_LIT("host"), (int16_t)(i % MEMBERS)};
+        int32_t n = ask(q)->partitions_by_user_endpoint_n;
+        assert_true(i > 0 || n == 1);
+        assert_true(i < 2 * MEMBERS - 1 || n == 0);
+    }
 }
 
 // ---- other types, and the end
@@ -506,10 +597,15 @@ int main(void)
         TEST(test_a_group_follows_its_topics),
         TEST(test_a_request_that_is_refused_leaves_nothing),
         TEST(test_the_first_topology_stays),
+        TEST(test_a_negative_topology_epoch_is_no_way_into_a_group),
         TEST(test_a_shutdown_lasts_until_the_group_is_empty),
         TEST(test_settings_raise_the_epoch),
         TEST(test_too_many_tasks_are_explained),
+        TEST(test_client_tags_are_limited),
+        TEST(test_reported_offsets_leave_room_for_members_and_tasks),
         TEST(test_members_learn_of_each_change_of_endpoints),
+        TEST(test_the_threads_of_an_endpoint_have_one_entry),
+        TEST(test_the_names_of_topics_count_for_the_size_of_the_endpoints),
         TEST(test_an_empty_group_changes_its_type),
         TEST(test_without_the_feature_a_group_with_old_offsets_becomes_classic),
         TEST(test_without_the_feature_a_consumer_can_take_the_id),
