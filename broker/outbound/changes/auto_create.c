@@ -17,6 +17,7 @@ enum {
     BATCH_PARTITIONS = 2000, // They refuse a request for more than 10,000 as a whole.
     WAIT_MS = 1000,          // for the response; a new topic takes some milliseconds
     FAILED_MS = 10000,       // a failure is reported so long, before the next attempt
+    APPEARS_MS = 10000,      // at most, from the result of a creation to the topic's metadata
     DELETED_MS = 5000        // after a deletion, for clients that check its result
 };
 
@@ -32,7 +33,8 @@ struct creation {
     struct kname name; // first
     struct kadmin *admin;
     struct kchange change;
-    bool is_created; // the cluster has the topic; its logs are being opened
+    bool is_created;        // the cluster has the topic; its logs are being opened
+    struct mono appears_by; // if the topic is missing from then on, somebody has deleted it
     struct slice topic;
     int32_t replicas_here;
     struct slice principal, address; // of the client; null: the broker needs the topic
@@ -62,6 +64,12 @@ static struct creation *find(const struct kauto_create *a, struct slice name)
         return NULL;
     }
     return (struct creation *)knames_get(&a->creations, ktopic_name_fold(name, memory));
+}
+
+static bool has_vanished(const struct creation *c)
+{
+    return c->is_created && c->admin->env->now.ns >= c->appears_by.ns &&
+           !ktopics_get(&c->admin->meta->topics, c->topic);
 }
 
 // As in Kafka, a key of this broker's own file comes before the cluster's value (KIP-1211).
@@ -194,6 +202,7 @@ static void end_creation(struct creation *c, int16_t error, struct slice text)
     struct kadmin *admin = c->admin;
     kadmin_recheck(admin);
     c->is_created = !error;
+    c->appears_by = mono_add_ms(admin->env->now, APPEARS_MS);
     if (!error || (error == KERR_REQUEST_TIMED_OUT && c->principal.p)) {
         report(c, !error);
     }
@@ -323,6 +332,10 @@ static void copy_settings(struct kcluster_change *change, struct kconfig own)
 static bool create(struct kadmin *admin, const struct order *o, struct ksender by, struct buf *why)
 {
     struct kauto_create *a = &admin->auto_create;
+    struct creation *earlier = find(a, o->name);
+    if (earlier && has_vanished(earlier)) {
+        forget(a, earlier);
+    }
     if (a->creations.n == KLIMIT_AUTO_CREATIONS || find(a, o->name) || collides(admin, o->name)) {
         return false; // the client retries
     }
@@ -509,9 +522,12 @@ void kauto_create_check(struct kadmin *admin)
         if (t) { // ktopics counts these replicas from now on
             a->replicas_here -= c->replicas_here;
             c->replicas_here = 0;
+            c->appears_by = admin->env->now;
         }
-        if (c->is_created && t && kleaders_are_ready(admin->meta, t, t->image->partitions_n)) {
-            a->is_slow = false;
+        bool is_ready =
+            c->is_created && t && kleaders_are_ready(admin->meta, t, t->image->partitions_n);
+        a->is_slow = a->is_slow && !is_ready;
+        if (is_ready || has_vanished(c)) {
             forget(a, c);
             i--; // a later entry may have moved into its slot
         }

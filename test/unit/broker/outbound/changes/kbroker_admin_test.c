@@ -164,6 +164,30 @@ static void test_too_few_brokers(void **state)
     krig_free(&r);
 }
 
+// No Metadata request waits for the topics of a streams group, or for a dead letter topic.
+static void test_a_topic_that_is_deleted_before_it_is_ready_is_created_again(void **state)
+{
+    (void)state;
+    for (int is_seen = 1; is_seen >= 0; is_seen--) {
+        uint32_t c;
+        struct krig *r = start(&c);
+        assert_true(kauto_create_topic(&r->b->admin, SLICE_LIT("t")));
+        krig_turn(r);
+        krig_answer_ask(r, KERR_NONE, 0);
+        assert_false(kauto_create_topic(&r->b->admin, SLICE_LIT("t")));
+        if (is_seen) {
+            krig_tell_topic(r, &(struct kcluster_topic){.name = SLICE_LIT("t"), .partitions_n = 1});
+            krig_end_round(r); // its log is not open yet
+            krig_topic_gone(r, "t");
+        } else {
+            krig_pass_ms(r, 10000);
+        }
+        assert_true(kauto_create_topic(&r->b->admin, SLICE_LIT("t")));
+        krig_turn(r);
+        krig_free(&r);
+    }
+}
+
 // The other broker has registered, but the request has overtaken that update.
 static void test_create_waits_for_a_new_broker(void **state)
 {
@@ -760,6 +784,7 @@ int main(void)
         cmocka_unit_test(test_log_dirs),
         cmocka_unit_test(test_lists),
         cmocka_unit_test(test_too_few_brokers),
+        cmocka_unit_test(test_a_topic_that_is_deleted_before_it_is_ready_is_created_again),
         cmocka_unit_test(test_create_waits_for_a_new_broker),
         cmocka_unit_test(test_colliding_names),
         cmocka_unit_test(test_limits_of_one_request),
