@@ -43,7 +43,6 @@ static const char *fault_of(const struct streams_group_heartbeat_request *q)
         {lists && lists < KSTREAMS_ROLES, "If one task-type is non-null, all must be non-null."},
         {q->client_tags_n > KLIMIT_CLIENT_TAGS,
          "The member exceeds a limit (" KLIMIT_NAME(CLIENT_TAGS) ")."},
-        {!joins && q->topology, "Topology can only be provided when (re-)joining."},
     };
     for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
         if (faults[i].applies) {
@@ -81,6 +80,12 @@ int16_t kstreams_check_request(struct kgroup_coord *c,
                                struct slice *message)
 {
     const char *fault = fault_of(q);
+    // A client that is about to join again takes the epoch of a late response for its own. Kafka's
+    // INVALID_REQUEST would end the application. After this error it joins with the epoch 0.
+    if (!fault && q->topology && q->member_epoch != KMODERN_JOIN) {
+        *message = SLICE_LIT("Topology can only be provided when (re-)joining.");
+        return KERR_FENCED_MEMBER_EPOCH;
+    }
     const char *of_topology =
         !fault && q->topology ? fault_of_topology(q->topology, &c->frame.mem) : NULL;
     if (!fault && !of_topology) {

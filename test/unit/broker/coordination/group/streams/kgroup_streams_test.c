@@ -218,6 +218,18 @@ static void test_a_member_that_keeps_tasks_or_is_silent_is_removed(void **unused
     assert_string_equal(state(), "streams Empty");
 }
 
+static void test_a_join_with_a_leftover_epoch_is_told_to_begin_again(void **unused)
+{
+    (void)unused;
+    BEAT("a", 0, NULL, "2 [0_0 0_1]");
+    struct request *q = request_of("a", 0, NULL);
+    q->member_epoch = 2;
+    EXPECT(q, "FENCED_MEMBER_EPOCH");
+    q->member_epoch = -1;
+    EXPECT(q, "FENCED_MEMBER_EPOCH");
+    BEAT("a", 0, NULL, "2 [0_0 0_1]");
+}
+
 static struct request *static_of(const char *id, int32_t epoch)
 {
     struct request *q = request_of(id, epoch, NULL);
@@ -592,6 +604,7 @@ int main(void)
         TEST(test_a_task_moves_after_it_is_given_up),
         TEST(test_the_threads_of_a_process_do_not_share_a_task),
         TEST(test_a_member_that_keeps_tasks_or_is_silent_is_removed),
+        TEST(test_a_join_with_a_leftover_epoch_is_told_to_begin_again),
         TEST(test_a_static_member_returns_without_a_new_epoch),
         TEST(test_an_older_epoch_commits_what_the_member_has_held_since),
         TEST(test_a_group_follows_its_topics),
