@@ -10,7 +10,7 @@ import kwire
 import linked
 import pytest
 from kshell import NO, OK
-from linked import COPYING, DRY_RUN, ENDED, FAILOVER, ONE, PAUSE, PROMOTE, THREE, Link
+from linked import COPYING, DRY_RUN, ENDED, FAILOVER, ONE, PROMOTE, THREE, Link
 from tiered import LATEST
 
 ACCEPT = ("--yes", "--accept-losses")
@@ -85,7 +85,7 @@ def test_skipped_records_are_a_loss_unless_streams_has_deleted_them(source, targ
     logs = [source.topic(topic).fill(1) for topic in (name, f"{name}-repartition")]
     for log in logs:
         link.wait_copied(log.topic)
-    link.ask(PAUSE)
+    link.pause()
     for log in logs:
         log.fill(4).delete_records(4)
     link.ask(linked.RESUME)
@@ -108,7 +108,7 @@ def test_expired_records_are_no_gap(source, target, link, name):
     hour_ms, now_ms = 3600_000, int(time.time() * 1000)
     log = source.topic(name, {"retention.ms": hour_ms})
     link.wait_state(name, COPYING)
-    link.ask(PAUSE)
+    link.pause()
     log.fill(4, time_ms=now_ms - 2 * hour_ms).fill(4, time_ms=now_ms)
     link.ask(linked.RESUME)
     link.wait_end(name, 8)
@@ -138,7 +138,7 @@ def test_a_drill_leaves_production_alone_and_is_discarded(source, target, link, 
     link.wait_offset(name, name, 1)
     for drill in range(2):
         link.wait_copied(name)
-        link.ask(PAUSE)
+        link.pause()
         write(source, name, "unseen")
         assert ("gap", name, 1) in losses(target, OK, "failover", name)
         shell(target).ok("link", "failover", name, "--yes")

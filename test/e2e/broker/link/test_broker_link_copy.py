@@ -158,7 +158,7 @@ def test_the_start_of_the_log_follows(source, target, link, name):
 def test_a_paused_link_copies_nothing(source, target, link, name):
     log = source.topic(name).fill(2)
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     assert link.describe()["is_paused"]
     log.fill(3)
     source.topic(name + "-new")
@@ -174,7 +174,7 @@ def test_a_paused_link_copies_nothing(source, target, link, name):
 
 @pytest.mark.long
 def test_the_rate_limits_a_link_until_it_is_lifted(source, link, name):
-    link.ask(PAUSE)
+    link.pause()
     source.topic(name)
     kcat(source.nodes[0], "-P", "-t", name, "-X", "batch.size=20000",
          stdin=("x" * 999 + "\n") * 20000)

@@ -15,7 +15,6 @@ from linked import (
     COPYING,
     FAILOVER,
     ONE,
-    PAUSE,
     PROMOTE,
     RESUME,
     SETTINGS,
@@ -42,7 +41,7 @@ def batch(base, n=1, **more):
 
 def swallow_abort(link, log, producer):
     """The source deletes the marker at offset 2, and the next record, before they are copied."""
-    link.ask(PAUSE)
+    link.pause()
     log.end(producer, commits=False)
     log.fill(3).delete_records(4)
     link.ask(RESUME)
@@ -124,7 +123,7 @@ def test_a_hole_that_swallows_the_end_of_a_transaction(source, sites, name, role
     swallow_abort(link, log, me)
     link.wait_copied(name)
     assert target.log(name).read() == log.read()
-    link.ask(PAUSE)  # the source must not tell the start again
+    link.pause()  # the source must not tell the start again
     target.kill()
     target.revive()
     assert target.log(name).read() == log.read()
@@ -177,7 +176,7 @@ def test_skipped_offsets_outlast_a_change_of_leader_and_a_restart(source, sites,
     mirror = target.log(name)
     mirror.move(*target.nodes)
     for leader, start, skipped in zip(target.nodes, (8, 16), (5, 11)):
-        link.ask(PAUSE)
+        link.pause()
         log.fill(7).delete_records(start)
         link.ask(RESUME)
         link.wait_copied(name)
@@ -194,7 +193,7 @@ def test_skipped_offsets_outlast_a_change_of_leader_and_a_restart(source, sites,
 def test_a_consumer_that_waits_before_a_hole_is_out_of_range(source, target, link, name, start):
     log = source.topic(name).fill(2)
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     log.fill(3).delete_records(start)
     mirror = target.log(name)
     with ThreadPoolExecutor() as pool:

@@ -15,7 +15,6 @@ from linked import (
     DRY_RUN,
     FAILOVER,
     ONE,
-    PAUSE,
     PROMOTE,
     RESUME,
     STOPPED,
@@ -35,7 +34,7 @@ def offsets(log):
 
 def skip(link, log, count):
     """The source deletes all, with `count` records that the mirror lacks, and gets one more."""
-    link.ask(PAUSE)
+    link.pause()
     log.fill(count).delete_records(log.written)
     log.fill(1)
     link.ask(RESUME)
@@ -95,7 +94,7 @@ def test_a_pause_is_judged_by_the_sources_delete_retention_ms(mock, target, name
     link = Link(target, name).create(mock, ".*", settings=[
         {"name": "delete.retention.ms", "value": "86400000"}])
     link.wait_end(name, 1)
-    link.ask(PAUSE)
+    link.pause()
     link.wait_partition(name, lambda p: p["lag_ms"] > 5000)
     log.records[0], log.end = batch(2), 3
     link.ask(RESUME)
@@ -167,7 +166,7 @@ def wrapper(inner, magic):
 @pytest.mark.parametrize("magic", [0, 1])
 def test_old_messages_become_batches(mock, mocked, target, name, magic):
     def restart():
-        mocked.ask(PAUSE)
+        mocked.pause()
         target.kill()
         target.revive()
 

@@ -10,7 +10,6 @@ from linked import (
     COPYING,
     FAILOVER,
     ONE,
-    PAUSE,
     PROMOTE,
     RESUME,
     REVERSE,
@@ -97,7 +96,7 @@ def test_promote_takes_a_reset_of_offsets_and_names_a_group_that_is_ahead(sites)
     source.topic("t").fill(7)
     link = Link(target, "east").create(source, "t")
     link.wait_copied("t")
-    link.ask(PAUSE)
+    link.pause()
     for group in "reset", "ahead":
         source.client.commit(group, "t", 6)
     link.ask(RESUME)  # it begins a round
@@ -215,7 +214,7 @@ def test_the_direction_changes_again_and_again(source, target, link, name):
         log = link.source.log(name)
         with Load([log]) as load:
             link.wait_end(name, log.offset(LATEST) + 3)
-            link.ask(PAUSE)
+            link.pause()
             load.goes_on()
         link.end(FAILOVER)
         link = Link(link.source, name).reverse(link.target)

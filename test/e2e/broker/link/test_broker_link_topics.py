@@ -18,7 +18,6 @@ from linked import (
     CREATE,
     FAILOVER,
     ONE,
-    PAUSE,
     PROMOTE,
     RESUME,
     STOPPED,
@@ -91,7 +90,7 @@ def test_no_setting_that_deletes_follows_a_retention_of_its_own(source, target, 
 def test_a_paused_link_becomes_an_archive(source, target, link, name):
     source.topic(name, {"retention.bytes": 1000000, "cleanup.policy": "compact"})
     link.wait_state(name, COPYING)
-    link.ask(PAUSE)
+    link.pause()
     link.ask(ALTER, is_archive=1)
     kept = {"retention.ms": "-1", "retention.bytes": "-1", "cleanup.policy": ""}
     wait_settings(link, name, kept)
@@ -292,7 +291,7 @@ def test_a_start_at_a_time(source, target, name):
 def test_a_start_at_the_end_is_that_of_the_command(source, target, link, name):
     """This cluster refuses one topic for a while, because its name collides with another."""
     old = int(time.time() * 1000) - 9000
-    link.ask(PAUSE)
+    link.pause()
     target.topic(f"{name}_late")
     for topic in name, f"{name}.late":
         source.topic(topic)

@@ -17,7 +17,6 @@ from linked import (
     ENDED,
     FAILOVER,
     ONE,
-    PAUSE,
     PROMOTE,
     RESUME,
     SETTINGS,
@@ -82,7 +81,7 @@ def test_unclean_election_at_the_source(sites, written):
     second.stop()
     log.fill(3)
     copied = link.wait_copied("t")
-    link.ask(PAUSE)
+    link.pause()
     first.kill()
     second.start()
     for _ in range(written):
@@ -202,7 +201,7 @@ def test_the_source_has_deleted_what_is_next(source, target, link, name, retenti
     link.ask(ALTER, settings=[{"name": "retention.ms", "value": retention}])
     log = source.topic(name).fill(3)
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     log.fill(7).delete_records(8)
     link.ask(RESUME)
     link.wait_copied(name)
@@ -217,13 +216,13 @@ def test_the_source_has_deleted_all(source, target, link, name, retention, copie
     link.ask(ALTER, settings=[{"name": "retention.ms", "value": retention}])
     log, mirror = source.topic(name).fill(copied), target.log(name)
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     log.fill(9 - copied).delete_records(9)
     link.ask(RESUME)
     link.wait_end(name, 9)
     start = 0 if retention and copied else 9
     link.wait(lambda: mirror.offset(EARLIEST) == start, f"the mirror begins at {start}")
-    link.ask(PAUSE)
+    link.pause()
     log.fill(1)
     link.ask(RESUME)
     link.wait_copied(name)
@@ -238,7 +237,7 @@ def test_followers_and_consumers_pass_what_the_source_has_deleted(source, sites,
     link = Link(target, name).create(source, name,
                                      settings=[{"name": "retention.ms", "value": "-1"}])
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     log.fill(6).delete_records(9)
     link.ask(RESUME)
     link.wait_end(name, 9)
@@ -257,7 +256,7 @@ def test_the_link_pauses_for_longer_than_delete_retention_ms(source, target, lin
     put(source, name, b"deleted", b"value")
     put(source, name, b"kept", b"value")
     link.wait_copied(name)
-    link.ask(PAUSE)
+    link.pause()
     paused = time.monotonic()
     put(source, name, b"deleted", None)
     log.wait(is_forgotten, "the tombstone has gone")
@@ -273,7 +272,7 @@ def test_the_sources_topic_is_deleted_or_made_anew(source, target, link, name, i
     source.topic(name).fill(3)
     copied = link.wait_copied(name)
     if not is_noticed:
-        link.ask(PAUSE)
+        link.pause()
     source.delete(name)
     if is_noticed:
         assert "has deleted the topic" in link.wait_state(name, STOPPED)["why"]

@@ -182,7 +182,7 @@ def test_it_is_no_command_of_a_session(shell):
 @pytest.mark.parametrize(
     "words, found",
     [
-        (["to"], ["top", "topic"]),
+        (["to"], ["token", "top", "topic"]),
         (["-b", "x:1", "topic", "de"], ["delete", "describe"]),
         (["--timeout", "=", "1s", "help", "topic", "tr"], ["trim"]),
         (["topic", "create", "a", "--repl"], ["--replica-assignment", "--replication-factor"]),

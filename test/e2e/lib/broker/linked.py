@@ -168,6 +168,13 @@ class Link:
         self.accept(REVERSE, *only, **self.fields_for(source))
         return self
 
+    def pause(self):
+        """The brokers that were not asked learn of it a moment after the response."""
+        self.ask(PAUSE)
+        self.wait(lambda: all(link["is_paused"] for n in self.target.live()
+                              for link in n.ask("describe_links", 0, name=self.name)["links"]),
+                  "all brokers have paused")
+
     # ---- what it says
 
     def describe(self):
