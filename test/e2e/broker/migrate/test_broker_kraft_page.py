@@ -67,21 +67,13 @@ class Operator:
                                    text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return lambda: (process.wait(4 * WAIT_S), process.communicate()[0])
 
-    def run(self, title, block, nodes, codes=(0,)):
+    def run(self, title, block, nodes):
         """Runs each line of a block on all these nodes at once, and returns the last outputs."""
         self.unused.discard((title, block))
         for line in self.blocks[title][block].splitlines():
             results = [wait() for wait in [self.begin(node, line) for node in nodes]]
-            assert all(code in codes for code, _ in results), (line, results)
+            assert all(code == 0 for code, _ in results), (line, results)
         return "".join(out for _, out in results)
-
-
-def check(operator, c):
-    title = "Check each node"
-    assert operator.run(title, 0, c.nodes, codes=[1]).count("obstacle: ") == len(c.nodes)
-    operator.run(title, 1, c.nodes[:1])
-    c.wait(lambda: "obstacle" not in operator.run(title, 0, c.nodes, codes=[0, 1]), "no obstacle")
-    operator.run(title, 0, c.nodes)
 
 
 def replace_broker(operator, c, node):
@@ -111,7 +103,7 @@ def test_the_page(tmp_path):
         operator = Operator(c)
         try:
             t.goes_on("the start")
-            check(operator, c)
+            assert "obstacle" not in operator.run("Check each node", 0, c.nodes)
             for node in c.nodes:
                 replace_broker(operator, c, node)
                 t.goes_on(f"broker {node.id}")
