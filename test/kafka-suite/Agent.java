@@ -61,6 +61,7 @@ public class Agent {
                       named("highestSupportedVersion"), OnlyReleased.class),
             new Patch(utils, named("incrementalAlterConfigs"), AwaitChange.class),
             new Patch(kit + "TestKitNodes$Builder", named("setCombined"), Separate.class),
+            new Patch("org.apache.kafka.common.utils.MockTime", named("sleep"), PassTime.class),
             new Patch(kit + "KafkaClusterTestKit$Builder", named("build"), NewCluster.class),
             new Patch(Tiered.UTILS, named("createTopicConfigForRemoteStorage"),
                       Tiered.EndSegments.class));
@@ -111,7 +112,23 @@ public class Agent {
     public static boolean stopsHalfANode() {
         return !Main.KAFKA && Run.current().test.matches(
             "UncleanLeaderElectionTest#.*|TopicCommandTest#testDescribeUnderReplicatedPartitions"
-            + "|TransactionsTest#test(FailureToFenceEpoch|BumpTransactionalEpoch).*");
+            + "|Transactions(WithTieredStore)?Test#"
+            + "test.*(FailureToFenceEpoch|BumpTransactionalEpoch).*");
+    }
+
+    /** One class advances the brokers' clock between two records. Ours have the real one. */
+    public static class PassTime {
+        @Advice.OnMethodEnter
+        static void enter(@Advice.Argument(0) long ms) throws InterruptedException {
+            if (advancesBrokersClock()) {
+                Thread.sleep(ms);
+            }
+        }
+    }
+
+    public static boolean advancesBrokersClock() {
+        Run run = Run.current();
+        return !Main.KAFKA && run != null && run.test.startsWith("ListOffsetsIntegrationTest#");
     }
 
     /** One test stops its brokers at once, and relies on that being slower than its request. */

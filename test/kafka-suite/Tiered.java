@@ -28,7 +28,8 @@ public class Tiered {
 
     public static void endSegments(int batches, Map<String, String> keys) {
         final int smallestBatch = 72;
-        if (Run.current().test.startsWith("Transactions")) { // Their batches can be larger.
+        // Most transactions have larger batches. Those of a delayed fetch can share a millisecond.
+        if (Run.current().test.matches("Transactions(?!.*DelayedFetch).*")) {
             keys.put("segment.ms", "1");
         } else {
             keys.put("internal.segment.bytes", String.valueOf(smallestBatch * (batches + 1) - 1));
