@@ -46,7 +46,7 @@ void env_uv_refresh_clock(struct env_uv *e)
 {
     e->env.now = clock_now(&e->env);
     struct timespec t;
-    clock_gettime(CLOCK_REALTIME_COARSE, &t);
+    clock_gettime(CLOCK_REALTIME, &t);
     e->env.wall.ms = (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
     e->clock_stale = false;
 }

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "os/env_uv.h"
+#include "os/os.h"
 
 struct world {
     struct env *env;
@@ -122,6 +123,18 @@ static void test_timer(void **state)
     assert_in_range(mono_diff_ms(w.env->now, now), 20, 5000);
 }
 
+// Clients see this time, in LogAppendTime for example, and compare it with their own.
+static void test_the_wall_clock_does_not_lag(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 100000; i++) {
+        struct timespec before;
+        clock_gettime(CLOCK_REALTIME, &before);
+        env_uv_refresh_clock(env_uv_of(w.env));
+        assert_true(w.env->wall.ms >= before.tv_sec * 1000LL + before.tv_nsec / 1000000);
+    }
+}
+
 static void test_jobs_in_order(void **state)
 {
     (void)state;
@@ -177,6 +190,7 @@ int main(void)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         CASE(test_timer),
+        CASE(test_the_wall_clock_does_not_lag),
         CASE(test_jobs_in_order),
         CASE(test_lanes_have_normal_priority),
         CASE(test_lowered_background),
