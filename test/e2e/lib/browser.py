@@ -9,6 +9,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
+import brokers
 import harness
 import timeouts
 
@@ -27,7 +28,11 @@ def missing():
 class Browser:
     def __init__(self, profile):
         self.port = harness.free_port()
-        self.driver = subprocess.Popen(["chromedriver", f"--port={self.port}"],
+        # Chromium cancels its waiting requests when the machine gets a new address, as it does
+        # when another test makes a network. A page then lacks some of its scripts.
+        os.makedirs(profile, exist_ok=True)
+        launcher = brokers.preloading("no_netlink", profile)
+        self.driver = subprocess.Popen([*launcher, "chromedriver", f"--port={self.port}"],
                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         harness.poll_until(self.answers, 20, "chromedriver")
         flags = FLAGS + [f"--user-data-dir={profile}"]
