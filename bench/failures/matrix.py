@@ -61,7 +61,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--at-once", type=int, metavar="N",
         help="cells ({apache} of ZooKeeper, {reeve} of Reeve)".format(**AT_ONCE))
     add("--tries", type=int, default=3, help="of a cell that a busy machine disturbs (3)")
-    add("--compact", action="store_true", help="print the table of the manual")
+    add("--compact", action="store_true", help="print a shorter table")
 
 
 def mount_memory(path: str) -> None:
