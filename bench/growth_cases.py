@@ -218,7 +218,8 @@ class Keys(Case):
     def is_compacted(self, topic: str) -> bool:
         path = os.path.join(self.broker.logs, "cleaner-offset-checkpoint")
         with contextlib.suppress(FileNotFoundError), open(path, encoding="ascii") as file:
-            return f"{topic} 0 {self.size}\n" in file
+            # A checksum of blanks follows the last number.
+            return f"{topic} 0 {self.size}" in map(str.rstrip, file)
         return False
 
     @operation("compaction, for each key", bulk=True)
