@@ -343,7 +343,7 @@ void backups_on_lost_segment(struct cluster *c, const struct ktier_partition *of
 // ---- at rest
 
 // The holds come from the oldest point. So a partition that is younger is held whole, which lasts
-// for no longer than the retention of the points.
+// for no longer than the retention of the points. A deleted topic is held with all its partitions.
 bool backups_hold(const struct cluster *c, const struct partition *of, int64_t end)
 {
     struct kmsg_uuid id;
@@ -351,7 +351,8 @@ bool backups_hold(const struct cluster *c, const struct partition *of, int64_t e
     memcpy(id.bytes, of->topic->id, sizeof(id));
     for (const struct point *p = c->tiers.points; p; p = p->older) {
         const struct backup_partition *x = kpoint_partition(p->is, &id, of->index);
-        if (x ? x->log.start < end || of->topic->deleted : is_in_later_point && !p->older) {
+        if ((of->topic->deleted && kpoint_topic(p->is, &id)) ||
+            (x ? x->log.start < end : is_in_later_point && !p->older)) {
             return true;
         }
         is_in_later_point |= x != NULL;
