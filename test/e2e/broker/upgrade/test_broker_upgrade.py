@@ -175,14 +175,15 @@ def test_a_rolling_upgrade_from_0_2(tmp_path, roles):
 def test_a_rolling_upgrade_from_0_3_and_back(tmp_path):
     with Cluster(tmp_path, ["broker,controller"] * 3, kraft_defaults()) as c:
         c.start(program=releases.V0_3)
-        with Traffic(c) as traffic, Churn(c.brokers) as churn:
-            for program in REEVE, releases.V0_3, REEVE:
-                for node in c.nodes:
-                    node.stop()
-                    node.start(program)
-                    c.settle()
-                    traffic.goes_on(f"the start of {program} on {node.id}")
-                    churn.goes_on()
+        with Traffic(c) as traffic:
+            with Churn(c.brokers) as churn:
+                for program in REEVE, releases.V0_3, REEVE:
+                    for node in c.nodes:
+                        node.stop()
+                        node.start(program)
+                        c.settle()
+                        traffic.goes_on(f"the start of {program} on {node.id}")
+                        churn.goes_on()
             traffic.finish()
 
 
