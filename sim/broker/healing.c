@@ -19,9 +19,11 @@ struct drill {
     struct operator_state *o;
     struct cluster *c;
     int32_t lost, slow;            // ids; -1: none
+    int32_t crashed;               // the lost broker after its return
     int32_t witness;               // a broker that stays well
     int32_t floor[LAYOUT_MAX];     // for each partition: the most in-sync replicas that it has had
     uint32_t replicas[LAYOUT_MAX]; // at the last look, with a bit for each broker
+    bool has_dropped[LAYOUT_MAX];  // the crashed broker from its ISR
     int64_t versions;              // the sum of the topics' versions
     char why[200];
 };
@@ -62,7 +64,8 @@ static bool has(const struct kcluster_partition *p, int32_t id)
 }
 
 // A slow replica may drop out of the ISR by itself. A slow leader may also drop its followers after
-// replica.lag.time.max.ms, as in Kafka, which shows in replicas that have not changed.
+// replica.lag.time.max.ms, as in Kafka, which shows in replicas that have not changed. The
+// controller may drop a crashed broker once after it has rejoined; see put_position() in isr.c.
 static bool keeps_copies(struct drill *d, const char *name, int32_t n,
                          const struct kcluster_partition *p)
 {
@@ -75,8 +78,12 @@ static bool keeps_copies(struct drill *d, const char *name, int32_t n,
         replicas |= 1U << p->replicas[i];
     }
     bool is_leaders_choice = p->leader == d->slow && replicas == d->replicas[n];
+    bool drops_crashed = copies == d->floor[n] - 1 && replicas == d->replicas[n] &&
+                         !d->has_dropped[n] && has(p, d->crashed) &&
+                         !kcluster_ids_have(p->isr, p->isr_n, d->crashed);
+    d->has_dropped[n] |= drops_crashed;
     d->replicas[n] = replicas;
-    if (copies < d->floor[n] && !is_leaders_choice) {
+    if (copies < d->floor[n] && !is_leaders_choice && !drops_crashed) {
         report_fail(&d->c->w->report,
                     "%s has %d healthy in-sync replicas, and has had %d; broker %d leads it in "
                     "epoch %d, with %d of %d replicas in sync",
@@ -171,7 +178,7 @@ void drill_healing(struct operator_state *o)
     struct cluster *c = o->cluster;
     struct world *w = o->w;
     int32_t n = c->brokers_n, first = (int32_t)world_below(w, (uint64_t)n);
-    struct drill d = {.o = o, .c = c, .lost = -1, .slow = -1, .witness = first};
+    struct drill d = {.o = o, .c = c, .lost = -1, .slow = -1, .crashed = -1, .witness = first};
     operator_run_applications(o);
     c->has_load = true;
     await_rest(&d, -1, -1);
@@ -199,7 +206,7 @@ void drill_healing(struct operator_state *o)
     c->brokers[slow].host->slow_until_ns = w->now_ns;
     c->brokers[slow].host->has_slow_writes = false;
     operator_start(o, o->nodes);
-    lost = d.lost;
+    lost = d.crashed = d.lost;
     slow = d.slow;
     d.lost = d.slow = -1;
     await_rest(&d, lost, slow);
