@@ -517,6 +517,10 @@ static const void *call(struct restoring *r, struct kto to, int16_t key, const v
         return NULL;
     }
     struct kcall *c = ktask_send(shell_begin(r->shell, &r->task), to, key, request);
+    if (key == KAPI_restore_cluster &&
+        ((const struct restore_cluster_request *)request)->step == KSAVED_CHOOSE) {
+        c->timeout_ms = VERIFY_MS; // it lists the backup, so the command sets no time limit
+    }
     r->failure = shell_await(r->shell, &r->task);
     r->failure = r->failure.code ? r->failure : c->failure;
     return r->failure.code ? NULL : c->response;
