@@ -6,6 +6,7 @@
 #include "broker/metadata/leaders.h"
 #include "broker/metadata/rules.h"
 #include "broker/replication/controller/to_controller.h"
+#include "broker/replication/replica/lifecycle.h"
 #include "broker/replication/replica/manager.h"
 #include "broker/storage/log/journal.h"
 
@@ -169,12 +170,31 @@ void kdirectories_init(struct kreplicas *rm)
     }
 }
 
-static bool has_replica(void *owner, struct slice topic, int32_t partition)
+// The election that has ended the reassignment does not count, as in kloss_epoch_before_move().
+static void describe_stray(const struct kreplicas *rm, const struct ktopic *t, struct kstray *x)
 {
-    const struct kreplica *p = kreplica_get(owner, topic, partition);
+    const struct kcluster_partition *state = kleaders_latest(t, x->id.partition);
+    x->conf = kreplicas_log_conf(rm, &t->conf);
+    x->removal = (struct kremoval){.reason = KREMOVAL_REASSIGNED,
+                                   .leader_epoch = state->leader_epoch,
+                                   .now_ms = rm->env->wall.ms,
+                                   .lossy = state->lossy_epoch -
+                                            (state->lossy_epoch == state->leader_epoch)};
+    memcpy(x->id.topic_id, t->image->id, sizeof(x->id.topic_id));
+    memcpy(x->removal.topic_id, t->image->id, sizeof(x->id.topic_id));
+}
+
+static bool has_replica(void *owner, struct kstray *x)
+{
+    const struct kreplicas *rm = owner;
+    const struct kreplica *p = kreplica_get(rm, x->id.topic, x->id.partition);
     const struct kcluster_partition *state = p ? kleaders_latest(p->topic, p->index) : NULL;
-    return state && (kcluster_ids_have(state->replicas, state->replicas_n, p->rm->self) ||
-                     p->state != KREPLICA_ELSEWHERE);
+    bool has = state && (kcluster_ids_have(state->replicas, state->replicas_n, rm->self) ||
+                         p->state != KREPLICA_ELSEWHERE);
+    if (!has && ktopics_have_partition(&rm->meta->topics, x->id.topic, x->id.partition)) {
+        describe_stray(rm, ktopics_get(&rm->meta->topics, x->id.topic), x);
+    }
+    return has;
 }
 
 void kdirectories_on_loaded(struct kreplicas *rm)

@@ -407,28 +407,50 @@ enum kremoval_verdict plog_judge_move(struct plog_dir *d, const char *path,
     return verdict;
 }
 
-// The loss is durable first. Nothing tells where the leader's log differs, so all records stay.
-static enum err set_replica_aside(struct plog *log, const struct kremoval *r,
-                                  const struct kremoval_facts *f)
+static void note_moved(struct plog *log, const struct kremoval *r, const struct kremoval_facts *f)
 {
-    struct plog_id id = {.topic = slice_str(log->entry->topic), .partition = log->entry->partition};
     plog_note_loss(log, (struct plog_loss){.cause = PLOG_LOSS_MOVED,
                                            .leader_epoch = r->leader_epoch,
                                            .from = f->local_start,
                                            .to = f->end,
                                            .ms = r->now_ms});
+}
+
+// The loss is durable first. Nothing tells where the leader's log differs, so all records stay.
+static enum err set_replica_aside(struct plog *log, const struct kremoval *r,
+                                  const struct kremoval_facts *f)
+{
+    struct plog_id id = {.topic = slice_str(log->entry->topic), .partition = log->entry->partition};
+    note_moved(log, r, f);
     enum err e = log->failed ? ERR_IO : plog_quiesce(log);
     e = e ? e : plog_aside_segments(log, 0);
     return e ? plog_fail(log, e, "setting it aside") : plog_keep_aside(log->dir, &id);
 }
 
-enum err plog_remove_log(struct plog **log, const struct kremoval *r)
+static struct kremoval_facts observe_replica(struct plog *log, const struct kremoval *r)
 {
-    struct kremoval_facts f = observe(*log, r);
+    struct kremoval_facts f = observe(log, r);
     if (r->lossy > f.last_epoch) {
-        int32_t followed = plog_followed_epoch(*log);
+        int32_t followed = plog_followed_epoch(log);
         f.last_epoch = followed > f.last_epoch ? followed : f.last_epoch;
     }
+    return f;
+}
+
+enum err plog_keep_log(struct plog **log, const struct kremoval *r)
+{
+    struct kremoval_facts f = observe_replica(*log, r);
+    if (r->reason == KREMOVAL_REASSIGNED &&
+        memcmp(r->topic_id, f.topic_id, sizeof(f.topic_id)) == 0 &&
+        kremoval_judge(r, &f) == KREMOVAL_SET_ASIDE) {
+        note_moved(*log, r, &f);
+    }
+    return plog_close_as_stray(log);
+}
+
+enum err plog_remove_log(struct plog **log, const struct kremoval *r)
+{
+    struct kremoval_facts f = observe_replica(*log, r);
     enum kremoval_verdict verdict = kremoval_judge(r, &f);
     if (verdict == KREMOVAL_SET_ASIDE && set_replica_aside(*log, r, &f)) {
         verdict = KREMOVAL_REFUSE;

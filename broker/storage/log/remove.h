@@ -42,6 +42,8 @@ void plog_remove_unclean_copies(struct plog *log, struct wall now, bool is_full)
 // Deletes a log with its folder. What is set aside goes to a new folder that ends in -stray, and
 // after a refusal the folder itself gets such a name. Frees *log in any case. [disk]
 enum err plog_remove_log(struct plog **log, const struct kremoval *r);
+// Renames the folder to -stray instead, but reports the same loss. Frees *log in any case. [disk]
+enum err plog_keep_log(struct plog **log, const struct kremoval *r);
 // Deletes the folder of a log that is not open. `topic_id` is that of its partition.metadata.
 must_check enum err plog_remove_folder(struct plog_dir *d, const char *path,
                                        const uint8_t topic_id[16], const struct kremoval *r);

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/storage/log/folder.h"
 #include "broker/storage/log/incomplete.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/log/settle.h"
 #include "broker/storage/store/store.h"
 
@@ -277,7 +278,7 @@ struct plog_disposal kopener_disposal(struct kstore *s, size_t dir, struct wall 
     return (struct plog_disposal){&s->trash, dir, now, s->dirs_full[dir] ? 0 : period_ms};
 }
 
-static enum err delete_log(struct kstore *s, size_t dir, const struct kwork *w, struct plog **log)
+static struct kremoval removal_of(const struct kwork *w)
 {
     struct kremoval r = {.reason = w->open.reason,
                          .leader_epoch = w->epoch,
@@ -285,6 +286,12 @@ static enum err delete_log(struct kstore *s, size_t dir, const struct kwork *w, 
                          .epoch = w->open.followed,
                          .lossy = w->open.lossy};
     memcpy(r.topic_id, w->open.id.topic_id, sizeof(r.topic_id));
+    return r;
+}
+
+static enum err delete_log(struct kstore *s, size_t dir, const struct kwork *w, struct plog **log)
+{
+    struct kremoval r = removal_of(w);
     return plog_trash_put_log(kopener_disposal(s, dir, w->task->now, w->open.trash_ms), log, &r);
 }
 
@@ -313,8 +320,9 @@ static void do_close(struct kstore *s, struct kwork *w, bool delete)
         s->opener.dirs_used[l->dir]--;
         s->opener.room++;
         w->open.is_durable = !delete && !plog_state(l->plog).failed && !plog_quiesce(l->plog);
+        struct kremoval r = removal_of(w);
         enum err e = !delete             ? plog_close(&l->plog, true)
-                     : w->open.keeps_log ? plog_close_as_stray(&l->plog)
+                     : w->open.keeps_log ? plog_keep_log(&l->plog, &r)
                                          : delete_log(s, l->dir, w, &l->plog);
         w->error = error_of(e);
     } else if (delete && w->open.id.topic.n) {

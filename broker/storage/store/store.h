@@ -97,8 +97,15 @@ void kstore_turn(struct kstore *s);
 bool kstore_on_job(struct kstore *s, struct env_job *job);
 void kstamps_put(struct kstore *s, int64_t count); // begins to stamp the directories
 
+// A log that has moved away from a partition with a lossy election may have records that are lost.
+struct kstray {
+    struct plog_id id; // the filter adds the topic id
+    struct plog_conf conf;
+    struct kremoval removal; // `lossy` stays 0 if there is no such election
+};
+
 // Renames to -stray the folder of each log that `belongs` denies. Call it once, at the start.
-typedef bool kstrays_filter(void *owner, struct slice topic, int32_t partition);
+typedef bool kstrays_filter(void *owner, struct kstray *x);
 void kstrays_set_aside(struct kstore *s, kstrays_filter *belongs, void *owner);
 bool kopener_has_backlog(const struct kstore *s); // logs wait for their turn to be opened
 bool kopener_is_idle(const struct kstore *s);     // no log is being opened, closed or deleted

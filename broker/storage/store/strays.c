@@ -4,13 +4,13 @@
 // it ends before a log of such a name is opened.
 #include "base/mem.h"
 #include "broker/storage/log/dir.h"
+#include "broker/storage/log/remove.h"
 #include "broker/storage/store/store.h"
 
 struct stray {
     struct stray *next;
     size_t dir;
-    struct slice topic;
-    int32_t partition;
+    struct kstray is;
 };
 
 struct search {
@@ -22,14 +22,27 @@ struct search {
     void *owner;
 };
 
+// A folder that cannot be opened is renamed all the same.
+static enum err rename_folder(struct plog_dir *d, const struct kstray *x)
+{
+    struct plog *log;
+    struct wall now = {x->removal.now_ms};
+    if (x->removal.lossy > 0 && !plog_open(d, &x->id, &x->conf, PLOG_OPEN_EXISTING, now, &log) &&
+        !plog_keep_log(&log, &x->removal)) {
+        return ERR_OK;
+    }
+    return plog_make_stray(d, x->id.topic, x->id.partition);
+}
+
 static void run(struct env_job *job)
 {
     const struct kstore *s = job->owner;
     for (const struct stray *x = ((struct search *)job)->strays; x; x = x->next) {
-        enum err e = plog_make_stray(s->dirs[x->dir], x->topic, x->partition);
+        enum err e = rename_folder(s->dirs[x->dir], &x->is);
         if (e) {
             log_warn(&s->env->log, "%s/%.*s-%d cannot be renamed, and is not served: %s",
-                     s->dirs[x->dir]->path, SLICE_ARG(x->topic), x->partition, err_text(e));
+                     s->dirs[x->dir]->path, SLICE_ARG(x->is.id.topic), x->is.id.partition,
+                     err_text(e));
         }
     }
 }
@@ -44,10 +57,11 @@ static void on_job(struct kstore *s, struct kstore_job *j)
 static void examine(void *ctx, struct slice topic, int32_t partition)
 {
     struct search *search = ctx;
-    if (!search->belongs(search->owner, topic, partition)) {
+    struct kstray is = {.id = {.topic = topic, .partition = partition}};
+    if (!search->belongs(search->owner, &is)) {
         struct stray *x = arena_alloc(&search->mem, sizeof(*x));
-        *x =
-            (struct stray){search->strays, search->dir, arena_copy(&search->mem, topic), partition};
+        is.id.topic = arena_copy(&search->mem, topic);
+        *x = (struct stray){search->strays, search->dir, is};
         search->strays = x;
     }
 }

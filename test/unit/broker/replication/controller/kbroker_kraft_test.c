@@ -500,6 +500,41 @@ static void test_a_stray_folder_is_renamed_only_after_catching_up(void **state)
     assert_true(stray_bytes() > 0);
 }
 
+// The broker is down, or else misses some metadata. Returns whether it reports a loss.
+static bool move_unnoticed(bool is_down, bool is_doubtful)
+{
+    w.replicas = BOTH;
+    decide(SELF, ME, NONE);
+    produce();
+    w.is_after_gap = !is_down;
+    if (is_down) {
+        crash();
+    }
+    w.replicas = IT;
+    w.lossy_epoch = is_doubtful ? ++w.epoch : 0;
+    decide(OTHER, IT, NONE);
+    if (is_down) {
+        tell(KCLUSTER_LOADED);
+    }
+    bool reports = fake_env_logged(w.r->f, "from offset 0 on may be lost");
+    assert_true(stray_bytes() > 0);
+    return reports;
+}
+
+static void test_a_stray_from_before_a_doubtful_election_is_a_loss(void **state)
+{
+    (void)state;
+    assert_true(move_unnoticed(false, true));
+    assert_true(move_unnoticed(true, true));
+}
+
+static void test_a_stray_after_clean_elections_is_no_loss(void **state)
+{
+    (void)state;
+    assert_false(move_unnoticed(false, false));
+    assert_false(move_unnoticed(true, false));
+}
+
 static void test_a_stop_during_the_start_makes_no_folder_stray(void **state)
 {
     (void)state;
@@ -837,6 +872,8 @@ int main(void)
         TEST(test_a_log_that_is_taken_away_after_a_gap_is_kept),
         TEST(test_a_move_after_an_unclean_election_keeps_the_old_log),
         TEST(test_a_stray_folder_is_renamed_only_after_catching_up),
+        TEST(test_a_stray_from_before_a_doubtful_election_is_a_loss),
+        TEST(test_a_stray_after_clean_elections_is_no_loss),
         TEST(test_a_stop_during_the_start_makes_no_folder_stray),
         TEST(test_an_empty_replica_is_lost_until_it_has_caught_up),
         TEST(test_an_empty_replica_leads_only_by_an_unclean_election),
