@@ -150,7 +150,8 @@ static bool explains_wait(const struct operator_state *o, const struct status *s
 static bool explains_hole(const struct operator_state *o, const struct status *s)
 {
     bool may_be_old = o->has_given_up || o->has_gone_back;
-    return (o->has_given_up && strstr(s->summary, "no segment in " KTIER_TOPIC " has offset")) ||
+    bool has_lost = o->has_given_up || ledger_topic_may_have_lost(&o->cluster->ledger, KTIER_TOPIC);
+    return (has_lost && strstr(s->summary, "no segment in " KTIER_TOPIC " has offset")) ||
            (may_be_old && strstr(s->summary, "there is no such object"));
 }
 

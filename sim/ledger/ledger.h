@@ -210,3 +210,5 @@ void ledger_on_served(struct ledger *l, struct ledger_reading *r, struct ledger_
 size_t ledger_list_offsets(const struct ledger *l, struct ledger_offset v[LEDGER_OFFSETS_MAX]);
 void ledger_on_fetched_offset(struct ledger *l, struct ledger_offset o);
 void ledger_end_audit(struct ledger *l);
+// Whether faults or an election have excused the loss of a record of this topic.
+bool ledger_topic_may_have_lost(const struct ledger *l, const char *topic);

@@ -38,6 +38,15 @@ bool ledger_may_have_lost(const struct ledger *l, const struct ledger_log *log)
     return may;
 }
 
+bool ledger_topic_may_have_lost(const struct ledger *l, const char *topic)
+{
+    const struct ledger_log *log = l->logs;
+    while (log && !(ledger_log_is_of(log, topic) && ledger_may_have_lost(l, log))) {
+        log = log->next;
+    }
+    return log;
+}
+
 bool ledger_has_lost_state(const struct ledger *l, const struct ledger_txn *t)
 {
     for (const struct ledger_log *log = l->logs; log; log = log->next) {

@@ -61,8 +61,9 @@ static void take_listing(struct kreplica *p, const struct kbackup_rebuild *r)
              "%.*s-%d lacks segments in " KTIER_TOPIC ", and %s those of the bucket again%s%.*s",
              SLICE_ARG(p->topic->image->name), p->index, r->error ? "cannot list" : "has listed",
              r->text.n ? ". " : "", SLICE_ARG(r->text.n ? r->text : SLICE_LIT("")));
+    p->tier->checked_round = 0;
+    p->tier->listed_round = r->error ? 0 : p->tier->log.wanted_round;
     if (r->error) {
-        p->tier->checked_round = 0;
         p->condition.next_refill = mono_add_ms(p->rm->env->now, RETRY_MS);
     }
 }
@@ -90,7 +91,8 @@ static bool is_due(const struct kbackups *all, const struct kreplica *p)
            !is_running(p);
 }
 
-// A leader looks for a hole once after each load of its list.
+// A leader looks for a hole after each load of its list, and again after the listing. A hole that
+// stays is reported without a reader, because it also keeps empty followers from catching up.
 static bool needs_listing(const struct kbackups *all, struct kreplica *p)
 {
     struct kreplica_tier *t = p->tier;
@@ -99,10 +101,18 @@ static bool needs_listing(const struct kbackups *all, struct kreplica *p)
         p->condition.next_refill.ns > all->env->now.ns || is_running(p)) {
         return false;
     }
+    bool has_listed = t->listed_round == t->log.wanted_round;
+    if (has_listed && !kfeed_has_caught_up(&t->log)) {
+        return false; // the record of a deletion may still explain the hole
+    }
     t->checked_round = t->log.wanted_round;
     struct ktier_replica r = kreplica_tier_state(p);
     r.start = ktier_expire(&r, &(struct ktier_policy){.retention_bytes = -1, .retention_ms = -1});
-    return ktier_is_current(&r) && ktier_find_hole(&r) >= 0;
+    int64_t hole = ktier_is_current(&r) ? ktier_find_hole(&r) : -1;
+    if (hole >= 0 && has_listed) {
+        kremote_on_hole(p->rm->remote, &t->log.of, hole);
+    }
+    return hole >= 0 && !has_listed;
 }
 
 // Like restores, refills take at most half of the slots.

@@ -41,6 +41,7 @@ struct kreplica_tier {
     struct mono behind_since;
 
     uint64_t checked_round; // log.wanted_round when the list was last searched for holes
+    uint64_t listed_round;  // and when the bucket was last listed to fill one
     struct ktier_duty copy, deletion;
     bool deletes_all; // the deletion in flight may take the copies of local segments
     // Since tiering is off: when that was first seen, and a later round of the backup. Or zero.

@@ -255,6 +255,24 @@ def test_a_lost_list_of_segments_is_made_again_from_the_bucket(tmp_path):
         c.stop()
 
 
+def test_a_hole_that_the_bucket_does_not_fill_is_reported_without_a_reader(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker"]) as c:
+        log, node = c.start().topic("holed").fill(35), c.brokers[0]
+        assert log.wait_offloaded() == 30
+        node.stop()
+        for folder in node.folders("__remote_log_metadata-*"):
+            shutil.rmtree(folder)
+        for name in log.objects():
+            if f"/{0:020}-" in name:
+                c.store.delete(name)
+        node.start()
+        log.wait(lambda: has_lost_records(c), "the status names the hole")
+        log.delete_records(10)
+        log.wait(lambda: not has_lost_records(c), "the hole is deleted")
+        log.check(10)
+        c.stop()
+
+
 @pytest.mark.long
 def test_all_replicas_lose_their_disks_while_the_store_is_down_and_lacks_a_segment(tmp_path):
     with stores.FaultyS3(tmp_path / "store") as store, TieredCluster(
