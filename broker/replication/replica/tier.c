@@ -28,6 +28,7 @@ struct ktier_pass {
     enum err err;
     bool is_due;   // for a copy, by remote.copy.lag.*
     bool was_busy; // another deletion of segments was in the way
+    int64_t saved_start;
     struct plog_backlog backlog;
     struct plog_closed closed; // without files: there is nothing to copy now
 };
@@ -139,6 +140,8 @@ static void run_pass(struct kstore *s, struct kstore_task *task)
     if (x->start >= 0 && plog_remove(log, &x->work.removal)) {
         x->work.error = KERR_OFFSET_OUT_OF_RANGE;
     }
+    plog_save_remote_start(log);
+    x->saved_start = plog_state(log).start;
     x->was_busy = plog_state(log).has_expired;
     x->was_busy |= plog_offload(log, x->offload_end, x->is_full, x->roll_ms, task->now) == ERR_BUSY;
     int64_t local_start = plog_state(log).local_start;
@@ -186,7 +189,7 @@ static void end_pass(struct kreplica_tier *t, struct ktier_pass *x)
         wake_within(t, KTIER_RETRY_MS);
     }
     if (is_in_charge(p)) {
-        ktier_duty_begin_deletion(t);
+        ktier_duty_begin_deletion(t, x->saved_start);
     }
     if (wants_copies(p)) {
         continue_copies(t, x);

@@ -164,14 +164,14 @@ static size_t admit(const struct kreplica *p, const struct ktier_replica *r,
     return admitted;
 }
 
-void ktier_duty_begin_deletion(struct kreplica_tier *t)
+void ktier_duty_begin_deletion(struct kreplica_tier *t, int64_t saved_start)
 {
     const struct kreplica *p = t->replica;
     struct ktier_replica r = kreplica_tier_state(p);
     struct kremote_change options = options_of(t, on_deleted);
     const struct ktier_segment *found[KREMOTE_DELETIONS_MAX];
     bool is_off = !p->topic->conf.remote && p->topic->conf.remote_delete;
-    int64_t start = common_start(p);
+    int64_t start = least(common_start(p), saved_start);
     struct ktier_waste waste = {.deleted_end = start,
                                 .held_from = held_from(t),
                                 .is_all = is_off && start >= r.local_start,

@@ -14,7 +14,8 @@ enum {
 // Arranges another pass if it may not begin now.
 bool ktier_duty_may_begin(struct kreplica_tier *t, const struct ktier_duty *d);
 void ktier_duty_begin_copy(struct kreplica_tier *t, struct plog_closed *closed);
-void ktier_duty_begin_deletion(struct kreplica_tier *t); // if there is anything to delete
+// Does nothing if there is nothing to delete. A crash does not set the log below `saved_start`.
+void ktier_duty_begin_deletion(struct kreplica_tier *t, int64_t saved_start);
 void ktier_duty_end(struct kreplica_tier *t, struct ktier_duty *d, const char *why); // NULL: done
 void ktier_duty_set_trouble(struct ktier_duty *d, const char *why);
 

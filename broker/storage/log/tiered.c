@@ -143,6 +143,15 @@ enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full, int64_
     return plog_remove(log, &r);
 }
 
+// A full disk must not stop the retention of the bucket, so a failure is ignored.
+void plog_save_remote_start(struct plog *log)
+{
+    int64_t saved = plog_checkpointed(log, PLOG_LOG_START);
+    if (saved >= 0 && saved < log->start && saved < plog_first_base(log)) {
+        (void)!plog_dir_checkpoint(log->dir);
+    }
+}
+
 // ---- segments to copy
 
 enum err plog_backlog_of(struct plog *log, int64_t offset, struct wall now, struct plog_backlog *b)

@@ -22,6 +22,9 @@ bool plog_has_offloaded(const struct plog *log); // whether it has that file [me
 // once. The rules of plog_apply_retention() hold. [disk]
 must_check enum err plog_offload(struct plog *log, int64_t copied_end, bool is_full,
                                  int64_t roll_ms, struct wall now);
+// Makes the start durable if a crash would set it back into the bucket, whose segments below the
+// start are about to be deleted. [disk]
+void plog_save_remote_start(struct plog *log);
 
 // The closed segments from the one on that has a given offset.
 struct plog_backlog {

@@ -255,6 +255,21 @@ def test_a_lost_list_of_segments_is_made_again_from_the_bucket(tmp_path):
         c.stop()
 
 
+def test_deleted_segments_leave_no_hole_after_a_crash_and_the_loss_of_their_list(tmp_path):
+    with TieredCluster(tmp_path, ["controller", "broker"], NO_HISTORY) as c:
+        log, node = c.start().topic("expired").fill(35), c.brokers[0]
+        assert log.wait_offloaded() == 30
+        log.configure({"retention.bytes": SEGMENT_BYTES * 2})
+        log.wait_remote(10, 20)
+        node.kill()
+        for folder in node.folders("__remote_log_metadata-*"):
+            shutil.rmtree(folder)
+        node.start()
+        log.wait(lambda: log.fetch(10)["records"], "the other segments are listed again")
+        log.check(10)
+        c.stop()
+
+
 def test_a_hole_that_the_bucket_does_not_fill_is_reported_without_a_reader(tmp_path):
     with TieredCluster(tmp_path, ["controller", "broker"]) as c:
         log, node = c.start().topic("holed").fill(35), c.brokers[0]
