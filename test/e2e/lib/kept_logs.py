@@ -3,11 +3,13 @@
 
 It finds them by their names, in the temporary folders of the test and of its shared fixtures. So a
 new fixture has nothing to register. The copies are in REEVE_E2E_LOGS, in a folder for each test.
+At the end of a run it deletes the temporary folders that no failed test has used.
 """
 import contextlib
 import os
 import re
 import shutil
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -17,9 +19,11 @@ KEPT = re.compile(r"stderr.*|log|output|(?!\d+\.log).*\.(log|out|err|cfg|propert
 TAIL_BYTES = 16 << 20
 # Their servers preallocate large files, which would fill the disk during a run.
 LARGE_FIXTURES = {"make_server", "make_ensemble"}
+NEARLY_FULL = "less than 5 % of the temporary folder's disk is free, so no broker can be healthy"
 
 _folders = {}  # the name of a fixture -> the temporary folders of its latest instance
 _failed = set()
+_made, _needed = set(), set()  # all temporary folders, and those of failed tests
 _running = None
 
 
@@ -33,6 +37,7 @@ def keep(attempt=""):
     # Only the request also knows the fixtures that getfixturevalue() has added.
     for fixture in (_running._request or _running).fixturenames:
         for folder in _folders.get(fixture, ()):
+            _needed.add(folder)
             for parent, _, names in os.walk(folder):
                 for file in (Path(parent, n) for n in names if KEPT.fullmatch(n)):
                     copy_tail(file, to / file.relative_to(folder.parent))
@@ -65,6 +70,7 @@ def pytest_fixture_setup(fixturedef, request):
     yield
     new = [base / name for name in set(os.listdir(base)) - before]
     _folders[fixturedef.argname] = [folder for folder in new if not folder.is_symlink()]
+    _made.update(_folders[fixturedef.argname])
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -73,8 +79,18 @@ def pytest_runtest_makereport(item):
     if report.failed:
         if (folder := keep()).exists():
             report.sections.append(("the logs of its programs", str(folder)))
+        disk = shutil.disk_usage(tempfile.gettempdir())
+        if disk.free < disk.total // 20:
+            report.sections.append(("a possible cause", NEARLY_FULL))
         _failed.add(item.nodeid)
     has_passed = report.when == "teardown" and item.nodeid not in _failed
     if has_passed and LARGE_FIXTURES.intersection(item.fixturenames):
         for folder in _folders.get("tmp_path", ()):
             shutil.rmtree(folder, ignore_errors=True)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish():
+    """The data of a run stay if one test has failed, and those of all tests have 12 GB."""
+    for folder in _made - _needed:
+        shutil.rmtree(folder, ignore_errors=True)

@@ -34,3 +34,16 @@ def test_only_a_timeout_gets_a_second_try(tmp_path, case):
     done = run_ring(tmp_path, "e2e", PLANT.format(statement))
     assert done.stdout.splitlines()[-1:] == [totals], done
     assert (done.returncode == 0) == ("UNSTEADY" in done.stdout) == (case == "timeout")
+
+
+def test_only_the_data_of_a_failed_test_stay(tmp_path):
+    done = run_ring(tmp_path, "e2e", """
+import pytest
+
+@pytest.mark.parametrize("name", ["before", "bad", "after"])
+def test_it(tmp_path, name):
+    (tmp_path / f"{name}.data").touch()
+    assert name != "bad"
+""")
+    assert done.stdout.splitlines()[-1:] == ["2 passed, 1 failed, 0 skipped"], done
+    assert {file.name for file in tmp_path.glob("reeve-e2e-*/**/*.data")} == {"bad.data"}
