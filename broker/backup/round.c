@@ -447,7 +447,8 @@ static void on_held(struct ktask *t)
 
 // ---- the newest point
 
-// A damaged point is passed over, but its round is not used again.
+// A damaged point is passed over, but its round is not used again. A failure changes nothing,
+// because the next round may build on the point that is loaded already.
 static enum err load_newest(struct ktransfer *t)
 {
     struct kround *r = t->owner;
@@ -461,10 +462,12 @@ static enum err load_newest(struct ktransfer *t)
         e = kpoint_get(&t->call, r->prefix, &all.points[i], &mem, &p);
         e = e == ERR_CORRUPT || e == ERR_NOTFOUND ? ERR_OK : e;
     }
-    buf_clear(&n->bytes);
-    n->round = all.points_n ? all.points[all.points_n - 1].round : -1;
-    n->round = n->round > r->known_round ? n->round : r->known_round;
-    n->is_stored = p && p->round == n->round;
+    if (!e) {
+        buf_clear(&n->bytes);
+        n->round = all.points_n ? all.points[all.points_n - 1].round : -1;
+        n->round = n->round > r->known_round ? n->round : r->known_round;
+        n->is_stored = p && p->round == n->round;
+    }
     if (p) {
         e = kpoint_encode(p, &n->bytes);
         n->digest = kdraft_digest(p);

@@ -54,13 +54,18 @@ static struct kbucket_call *bucket(void)
     return &call;
 }
 
+static void step(void)
+{
+    krig_pass_ms(r, STEP_MS);
+    for (int idle = 0; idle < 4;) {
+        idle = carry() ? 0 : idle + 1;
+    }
+}
+
 static void pass_s(int seconds)
 {
     for (int ms = 0; ms < 1000 * seconds; ms += STEP_MS) {
-        krig_pass_ms(r, STEP_MS);
-        for (int idle = 0; idle < 4;) {
-            idle = carry() ? 0 : idle + 1;
-        }
+        step();
     }
     assert_int_equal(kpoint_list(bucket(), "", KPOINT_FOLDER, &all), ERR_OK);
 }
@@ -342,6 +347,33 @@ static void test_a_leader_that_is_only_cut_off_saves_its_last_record(void **stat
     assert_int_equal(partition_at(all.points_n - 1)->saved.end, 2);
 }
 
+static enum err refuse_listing(struct env *e, const char *dir,
+                               void (*each)(void *ctx, const char *name, uint64_t size), void *ctx)
+{
+    (void)e, (void)dir, (void)each, (void)ctx;
+    return ERR_IO;
+}
+
+// A broker that is cut off looks for newer points in each round.
+static void test_a_listing_that_fails_costs_nothing_of_the_last_point(void **state)
+{
+    (void)state;
+    produce_for_s(10);
+    int64_t round = partition_at(all.points_n - 1)->saved.extents[0].round;
+    struct env_ops sound = r->f->ops;
+    r->b->loop.health.is_cut_off = r->b->heartbeats.has_probe_failed = true;
+    r->f->ops.list = refuse_listing;
+    for (int ms = 0; !*r->b->remote.backup_trouble; ms += STEP_MS) {
+        assert_true(ms < 10000);
+        step();
+    }
+    r->f->ops = sound;
+    r->b->loop.health.is_cut_off = r->b->heartbeats.has_probe_failed = false;
+    produce_for_s(5);
+    assert_int_equal(partition_at(all.points_n - 1)->saved.end, 3);
+    assert_int_equal(partition_at(all.points_n - 1)->saved.extents[0].round, round);
+}
+
 // As after a restore of Kafka's controllers.
 static void test_a_whole_cluster_goes_on_with_an_earlier_epoch(void **state)
 {
@@ -389,6 +421,7 @@ int main(void)
         TEST(test_a_broker_that_stops_saves_its_last_record_and_takes_no_other),
         TEST(test_a_deposed_leader_that_stops_writes_no_point),
         TEST(test_a_leader_that_is_only_cut_off_saves_its_last_record),
+        TEST(test_a_listing_that_fails_costs_nothing_of_the_last_point),
         TEST(test_a_whole_cluster_goes_on_with_an_earlier_epoch),
         TEST(test_a_broker_that_stops_ends_a_copy_without_a_timer),
     };
