@@ -356,7 +356,7 @@ void kreplica_rewind_into_bucket(struct kreplica *p, int64_t offset,
     rewind_leader(p, x, offset);
 }
 
-struct kmissed_cuts kreplica_cuts(const struct kreplica *p)
+static struct kmissed_cuts stored_cuts(const struct kreplica *p)
 {
     struct kmirror m = kmirror_of(p->rm->meta, p->topic);
     struct kmirror_cut reversal = kmirror_cut(m.cuts, p->index);
@@ -364,9 +364,27 @@ struct kmissed_cuts kreplica_cuts(const struct kreplica *p)
     return (struct kmissed_cuts){{reversal.epoch, reversal.offset}, {end.epoch, end.offset}};
 }
 
+// The cuts of a reversal are stored when all partitions of the topic have made theirs. No record
+// is written until then. A compacted log is cut as a whole (mirror/cut.c).
+struct kmissed_cuts kreplica_cuts(const struct kreplica *p)
+{
+    struct kmissed_cuts cuts = stored_cuts(p);
+    struct kmirror m = kmirror_of(p->rm->meta, p->topic);
+    if (m.state == KMIRROR_REWINDING) {
+        struct arena mem = {0};
+        int32_t n;
+        const int64_t *ends = kmirror_ends(&m, &mem, &n);
+        bool keeps_some = p->index < n && !(p->topic->conf.cleanup & KCLEANUP_COMPACT);
+        cuts.reversal.epoch = kleaders_latest(p->topic, p->index)->leader_epoch;
+        cuts.reversal.offset = keeps_some ? ends[p->index] : 0;
+        arena_fini(&mem);
+    }
+    return cuts;
+}
+
 static void cut_and_enter(struct kreplica *p, int32_t epoch)
 {
-    struct kmissed_cuts cuts = kreplica_cuts(p);
+    struct kmissed_cuts cuts = stored_cuts(p);
     const struct plog_state *log = &p->log.state;
     enum kmissed_cut missed = kmissed_cut_find(
         &(struct kmissed_cut_case){.start = log->start,

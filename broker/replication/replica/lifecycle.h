@@ -20,7 +20,8 @@ void kreplica_rewind(struct kreplica *p, int64_t offset);
 void kreplica_rewind_into_bucket(struct kreplica *p, int64_t offset,
                                  const struct plog_epochs *epochs, struct slice producers);
 void kreplica_configure(struct kreplica *p); // the same, after an update of the topic
-struct kmissed_cuts kreplica_cuts(const struct kreplica *p); // those that its link has stored
+// The cuts that its link has made or is making. The bucket's objects count only up to them.
+struct kmissed_cuts kreplica_cuts(const struct kreplica *p);
 bool kreplica_is_in_sync(const struct kreplica *p);
 void kreplica_free(struct kreplica *p); // its log must be closed
 struct plog_conf kreplicas_log_conf(const struct kreplicas *rm, const struct ktopic_conf *c);

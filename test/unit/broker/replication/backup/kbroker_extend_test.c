@@ -192,6 +192,22 @@ static void test_records_that_a_reversal_has_cut_are_no_loss(void **state)
     assert_leads(1, SAVED);
 }
 
+// The cuts are stored only when all partitions have made theirs.
+static void test_records_that_a_reversal_is_cutting_do_not_return(void **state)
+{
+    (void)state;
+    static const struct kcluster_setting keys[] = {
+        {SLICE_LIT("state"), SLICE_LIT("rewinding 1")},
+        {SLICE_LIT("id"), SLICE_LIT("74000000000000000000000000000000")},
+        {SLICE_LIT("ends"), SLICE_LIT("1")}};
+    put_point(false);
+    crash("true");
+    krig_tell_entity(r, "mirrors/t", keys, 3);
+    krig_turn(r);
+    assert_leads(0, 1);
+    assert_int_equal(lost_from(0), -1);
+}
+
 // The marker that ends the open transaction would hide that the log has missed the cut.
 static void test_a_lost_log_gets_no_record_that_a_reversal_has_cut(void **state)
 {
@@ -256,6 +272,7 @@ int main(void)
         TEST(test_without_a_point_nothing_is_reported),
         TEST(test_a_topic_that_has_opted_out_does_not_look),
         TEST(test_records_that_a_reversal_has_cut_are_no_loss),
+        TEST(test_records_that_a_reversal_is_cutting_do_not_return),
         TEST(test_a_lost_log_gets_no_record_that_a_reversal_has_cut),
         TEST(test_a_damaged_pack_is_a_loss_and_stops_nobody),
         TEST(test_it_leads_anyway_if_the_store_hangs),
