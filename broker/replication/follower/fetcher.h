@@ -137,6 +137,9 @@ void kfetcher_on_base(struct kreplica *p, struct klookup *base);  // a segment's
 void kfetcher_act(struct kreplica *p, struct kfollow_action a);
 void kfetcher_append(struct kreplica *p); // KPART_APPEND
 void kfetcher_find_epoch(struct kreplica *p, struct kpart_epoch_end diverging);
+// Whether the leader lacks the records from that offset on because a command of a link has cut
+// them. That is no loss.
+bool kfetcher_follows_cut(const struct kreplica *p, int64_t offset);
 
 // ---- fetcher_base.c
 // The leader has the records below its local start only in the bucket. The follower leaves them

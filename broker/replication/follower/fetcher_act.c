@@ -62,8 +62,7 @@ static bool is_counted(const struct kreplica *p, const struct kmirror *m)
     return is;
 }
 
-// Whether the leader lacks these records because a command of a link has cut them. That is no loss.
-static bool follows_cut(const struct kreplica *p, int64_t offset)
+bool kfetcher_follows_cut(const struct kreplica *p, int64_t offset)
 {
     struct kmirror m = kmirror_of(p->rm->meta, p->topic);
     struct kmirror_cut cut = kmirror_cut(m.cuts, p->index);
@@ -77,7 +76,7 @@ static bool follows_cut(const struct kreplica *p, int64_t offset)
 
 static void truncate_to(struct kreplica *p, struct kfollow_action a)
 {
-    bool is_cut = a.offset < p->core.log.end && follows_cut(p, a.offset);
+    bool is_cut = a.offset < p->core.log.end && kfetcher_follows_cut(p, a.offset);
     struct change *c = new_change(p, KSTORE_TRUNCATE);
     c->work.removal = kreplica_removal(p, is_cut ? KREMOVAL_REVERSED : KREMOVAL_DIVERGED, a.offset);
     c->work.removal.lossy = a.lossy_epoch;

@@ -104,10 +104,11 @@ static bool has_only_former_segments(const struct kreplica *p, int32_t last_epoc
     return p->log.state.local_start == p->log.state.end && p->core.epoch - EPOCHS_NEAR > last_epoch;
 }
 
-static struct kfollow_standing observe_standing(const struct kreplica *p, int32_t diverging_epoch)
+static struct kfollow_standing observe_standing(const struct kreplica *p,
+                                                struct kpart_epoch_end diverging)
 {
     const struct kcluster_partition *state = kleaders_latest(p->topic, p->index);
-    struct plog_epoch ours = plog_epochs_end(&p->epochs, diverging_epoch, p->core.log.end);
+    struct plog_epoch ours = plog_epochs_end(&p->epochs, diverging.epoch, p->core.log.end);
     int32_t last_epoch = plog_epochs_at(&p->epochs, p->core.log.end - 1);
     return (struct kfollow_standing){
         .ours = {ours.epoch, ours.start},
@@ -115,7 +116,8 @@ static struct kfollow_standing observe_standing(const struct kreplica *p, int32_
         .lossy_epoch = krules_of(p->rm->meta)->marks_lossy_epochs ? state->lossy_epoch : 0,
         .is_refuted = (p->claim.state == KCLAIM_REFUTED && p->claim.epoch == p->core.epoch) ||
                       has_only_former_segments(p, last_epoch),
-        .is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING,
+        .is_rewinding = kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING ||
+                        kfetcher_follows_cut(p, diverging.end),
         .allows_unclean = p->topic->conf.unclean_election,
         .is_relied_on = kcluster_relies_on(state, p->rm->self),
         .would_be_heard = would_be_heard(p->rm->meta, state)};
@@ -175,7 +177,7 @@ static void take_partition(struct kreplica *p, const struct fetch_response_parti
         .batches = kfollowing_scan(&f, from->records, p->suspicion.trusted_below),
         .held_ms = from->records.n && would_wait(p) ? KREPLICA_HELD_MS : 0};
     if (r.diverging.epoch >= 0) {
-        r.standing = observe_standing(p, r.diverging.epoch);
+        r.standing = observe_standing(p, r.diverging);
     }
     struct kfollow_action a = kfollowing_on_fetched(&f, &r);
     if (f.is_paused) {

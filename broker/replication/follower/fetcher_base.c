@@ -7,7 +7,9 @@
 // Kafka: TierStateMachine.
 #include "base/log_rate.h"
 #include "base/mem.h"
+#include "broker/metadata/links.h"
 #include "broker/replication/follower/fetcher.h"
+#include "broker/replication/replica/lifecycle.h"
 #include "broker/replication/replica/manager.h"
 
 enum {
@@ -91,6 +93,16 @@ static void on_lookup(struct klookup *base)
     }
 }
 
+// A reversal may have cut thousands of segments, and each attempt costs two reads and a fetch. But
+// the follower needs them as long as its leader has not made the cut.
+static struct plog_epoch reversal_of(const struct kreplica *p, int64_t local_start)
+{
+    struct kmissed_cut_at cut = kreplica_cuts(p).reversal;
+    bool is_ahead =
+        local_start > cut.offset && kmirror_of(p->rm->meta, p->topic).state == KMIRROR_REWINDING;
+    return (struct plog_epoch){is_ahead ? 0 : cut.epoch, cut.offset};
+}
+
 static const struct ktier_segment *choose(struct kreplica *p, int64_t local_start)
 {
     struct kreplica_tier *t = p->tier;
@@ -101,8 +113,9 @@ static const struct ktier_segment *choose(struct kreplica *p, int64_t local_star
     if (!t->bases_skipped) { // a search keeps its order, although an attempt may empty the log
         t->seeks_last = p->rm->set->remote_follows_last && p->core.log.start == p->core.log.end;
     }
-    const struct ktier_segment *s = ktier_choose_base(&t->log.list, local_start, p->core.epoch,
-                                                      t->seeks_last, t->bases_skipped);
+    const struct ktier_segment *s =
+        ktier_choose_base(&t->log.list, local_start, p->core.epoch, reversal_of(p, local_start),
+                          t->seeks_last, t->bases_skipped);
     t->bases_skipped = s ? t->bases_skipped : 0;
     return s;
 }

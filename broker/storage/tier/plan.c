@@ -188,19 +188,29 @@ static bool may_be_base(const struct ktier_segment *s, int32_t leader_epoch)
     return s->state == KTIER_COPIED && s->epoch <= leader_epoch;
 }
 
+static bool is_cut(const struct ktier_segment *s, struct plog_epoch cut)
+{
+    return s->epoch >= 0 && s->epoch < cut.epoch && s->end > cut.start;
+}
+
 const struct ktier_segment *ktier_choose_base(const struct ktier_list *l, int64_t offset,
-                                              int32_t leader_epoch, bool is_last, size_t skipped)
+                                              int32_t leader_epoch, struct plog_epoch cut,
+                                              bool is_last, size_t skipped)
 {
     size_t first = ktier_list_seek(l, offset - 1), refused = 0;
+    bool is_reached = false;
     for (size_t k = first; k < l->n; k++) {
         const struct ktier_segment *s = &l->v[is_last ? l->n - 1 - (k - first) : k];
-        if (may_be_base(s, leader_epoch) && s->end >= offset && refused++ == skipped) {
+        bool reaches = may_be_base(s, leader_epoch) && s->end >= offset;
+        is_reached |= reaches;
+        if (reaches && !is_cut(s, cut) && refused++ == skipped) {
             return s;
         }
     }
-    for (size_t i = l->n; refused && i-- > 0;) {
+    for (size_t i = l->n; is_reached && i-- > 0;) {
         const struct ktier_segment *s = &l->v[i];
-        if (may_be_base(s, leader_epoch) && s->end < offset && refused++ == skipped) {
+        if (may_be_base(s, leader_epoch) && s->end < offset && !is_cut(s, cut) &&
+            refused++ == skipped) {
             return s;
         }
     }

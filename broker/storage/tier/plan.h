@@ -71,9 +71,11 @@ size_t ktier_find_waste(const struct ktier_replica *r, const struct ktier_waste 
 // The segment behind which an empty follower goes on: the first that reaches `offset`, or with
 // `is_last` the last. It may be of a lost history, which the leader then says. So `skipped` of them
 // are left out. When all of them have been, those that end below `offset` follow, from the last one
-// backwards. NULL: there is none.
+// backwards. A segment that goes on behind `cut` in an earlier epoch is known to be lost, and is
+// never chosen. NULL: there is none.
 const struct ktier_segment *ktier_choose_base(const struct ktier_list *l, int64_t offset,
-                                              int32_t leader_epoch, bool is_last, size_t skipped);
+                                              int32_t leader_epoch, struct plog_epoch cut,
+                                              bool is_last, size_t skipped);
 // Whether the leader must read the bucket for a follower at `offset`, because no segment takes that
 // follower further. This is so if the leader's log has lost its end in the middle of a segment. The
 // state of the producers was copied only for the end of that segment.

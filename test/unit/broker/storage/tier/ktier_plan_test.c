@@ -13,6 +13,8 @@
 
 enum { SIZE = 1000 };
 
+static const struct plog_epoch NO_CUT = {0};
+
 struct rig {
     struct ktier_list list;
     struct plog_epochs epochs;
@@ -331,12 +333,29 @@ static void test_the_segments_behind_which_a_follower_may_go_on(void **state)
     add(&r, 10, 20, 0, KTIER_COPIED);
     add(&r, 20, 30, 0, KTIER_COPIED);
     add(&r, 30, 40, 0, KTIER_COPYING);
-    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 0)->end, 20);
-    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 1)->end, 30);
-    assert_int_equal(ktier_choose_base(&r.list, 20, 0, true, 0)->end, 30);
-    assert_int_equal(ktier_choose_base(&r.list, 20, 0, false, 2)->end, 10);
-    assert_null(ktier_choose_base(&r.list, 20, 0, false, 3));
-    assert_null(ktier_choose_base(&r.list, 31, 0, false, 0)); // its list is not current yet
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, NO_CUT, false, 0)->end, 20);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, NO_CUT, false, 1)->end, 30);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, NO_CUT, true, 0)->end, 30);
+    assert_int_equal(ktier_choose_base(&r.list, 20, 0, NO_CUT, false, 2)->end, 10);
+    assert_null(ktier_choose_base(&r.list, 20, 0, NO_CUT, false, 3));
+    assert_null(ktier_choose_base(&r.list, 31, 0, NO_CUT, false, 0)); // its list is not current yet
+    end(&r);
+}
+
+static void test_a_follower_tries_no_segment_that_a_reversal_has_cut(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct plog_epoch cut = {1, 25};
+    begin(&r, 25);
+    for (int64_t start = 0; start < 50; start += 10) {
+        add(&r, start, start + 10, 0, KTIER_COPIED);
+    }
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, cut, false, 0)->end, 20);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, cut, true, 0)->end, 20);
+    assert_int_equal(ktier_choose_base(&r.list, 45, 1, cut, false, 1)->end, 10);
+    add(&r, 25, 48, 1, KTIER_COPIED);
+    assert_int_equal(ktier_choose_base(&r.list, 48, 1, cut, true, 0)->end, 48);
     end(&r);
 }
 
@@ -352,9 +371,9 @@ static void test_a_leader_that_ends_within_a_segment_sends_that_part(void **stat
     assert_false(ktier_lacks_base(&r.replica, 20));
 
     plog_epochs_assign(&r.epochs, r.replica.leader_epoch = 1, 25);
-    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 0)->end, 30);
-    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 1)->end, 40);
-    assert_int_equal(ktier_choose_base(&r.list, 25, 1, false, 2)->end, 20);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, NO_CUT, false, 0)->end, 30);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, NO_CUT, false, 1)->end, 40);
+    assert_int_equal(ktier_choose_base(&r.list, 25, 1, NO_CUT, false, 2)->end, 20);
     assert_false(ktier_lacks_base(&r.replica, 19));
     assert_true(ktier_lacks_base(&r.replica, 20));
     assert_true(ktier_lacks_base(&r.replica, 24));
@@ -444,6 +463,7 @@ int main(void)
         cmocka_unit_test(test_a_log_begins_on_the_disk_if_all_its_segments_were_deleted),
         cmocka_unit_test(test_a_search_by_time_stops_at_a_hole),
         cmocka_unit_test(test_the_segments_behind_which_a_follower_may_go_on),
+        cmocka_unit_test(test_a_follower_tries_no_segment_that_a_reversal_has_cut),
         cmocka_unit_test(test_a_leader_that_ends_within_a_segment_sends_that_part),
         cmocka_unit_test(test_a_leader_that_ends_within_the_first_segment_sends_all),
         cmocka_unit_test(test_a_long_segment_is_a_base_although_a_short_one_begins_later),
