@@ -100,6 +100,9 @@ void reversal_end(struct truth *truth, struct topic *t)
         struct partition *p = &t->partitions[i];
         p->cut.is_pending = false;
         ledger_on_reversal(&truth->cluster->ledger, truth_in_ledger(p), p->cut.parted);
+        if (t->is_compacted && p->cut.offset < p->cut.shared) {
+            ledger_on_emptied(&truth->cluster->ledger, truth_in_ledger(p));
+        }
         if (p->lost && p->cut.offset < p->cut.shared) {
             ledger_on_recopy(&truth->cluster->ledger, truth_in_ledger(p));
         }

@@ -70,7 +70,8 @@ struct ledger_log {
     int32_t unclean_epoch; // of the last such election since the last audit
     int32_t blind_epoch;
     bool was_reversed;
-    bool has_lost; // records that may have been committed
+    int64_t emptied_ns; // by the last reversal that has done so
+    bool has_lost;      // records that may have been committed
     struct ledger_reading *reading;
 };
 

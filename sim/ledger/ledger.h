@@ -144,6 +144,7 @@ void ledger_on_unclean_election(struct ledger *l, struct ledger_partition p, int
 void ledger_on_blind_election(struct ledger *l, struct ledger_partition p, int32_t leader,
                               int32_t epoch);
 void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t from_offset);
+void ledger_on_emptied(struct ledger *l, struct ledger_partition p); // by that reversal
 // After that, the reversal also replaces the earlier records by those of the other cluster.
 void ledger_on_recopy(struct ledger *l, struct ledger_partition p);
 // That copy is complete, so it excuses no record that the other cluster has.

@@ -104,6 +104,13 @@ static bool is_replaced_by_lost(const struct ledger *l, const struct ledger_save
     return false;
 }
 
+// A reversal copies a compacted log anew. Its source may have removed the record for a later one,
+// which the copy has not reached. The audit judges the complete copy.
+static bool is_recopied(const struct ledger_log *log, const struct ledger_entry *e)
+{
+    return !e->is_saved && e->written_ns < log->emptied_ns;
+}
+
 enum key_state { KEY_UNSEEN, KEY_SAVED, KEY_DELETED }; // by a later record
 
 // NULL: there is none. Segments are not compared here, and a gap excuses what compaction has done.
@@ -138,7 +145,7 @@ static void check_log(struct ledger *l, const struct ledger_point *p,
                 e->is_released = is_replaced_by_lost(l, s, log, e);
             }
             bool is_due = !e->is_saved && is_owed(l, p, log, e) && !follows_loss(l, p, s, log, e);
-            const char *fault = has_key && !s->is_whole
+            const char *fault = has_key && (!s->is_whole || is_recopied(log, e))
                                     ? NULL
                                     : fault_of(s, e, is_due, has_key ? &keys[e->key.p[0]] : NULL);
             if (fault) {

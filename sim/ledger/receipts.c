@@ -185,6 +185,11 @@ void ledger_on_reversal(struct ledger *l, struct ledger_partition p, int64_t fro
     }
 }
 
+void ledger_on_emptied(struct ledger *l, struct ledger_partition p)
+{
+    ledger_log_get(l, p)->emptied_ns = l->w->now_ns;
+}
+
 void ledger_on_recopy(struct ledger *l, struct ledger_partition p)
 {
     struct ledger_log *log = ledger_log_get(l, p);
