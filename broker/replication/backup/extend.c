@@ -395,7 +395,9 @@ static void find_producers(struct kextension *x)
 static void on_producers(struct klookup *lookup)
 {
     struct kextension *x = take_lookup(lookup);
-    if (x) {
+    if (x && lookup->ends_early) {
+        let_lead(x, "A link is cutting the log inside a batch");
+    } else if (x) {
         find_producers(x);
     }
 }

@@ -14,6 +14,7 @@ struct kcut {
     struct plog_epochs epochs;
     struct buf producers; // a snapshot at the offset `at`, or empty if none is known
     int64_t at;
+    int64_t offset;         // of the cut, which takes a batch as a whole
     struct klookup *lookup; // or NULL
 };
 
@@ -34,6 +35,12 @@ static void announce(const struct kreplica *p, int64_t offset)
              "%.*s-%d becomes a mirror, and moves the records from offset %lld on to files "
              "*.aside in its folder",
              SLICE_ARG(p->topic->image->name), p->index, (long long)offset);
+}
+
+static void set_prepared(struct kcopy *c)
+{
+    c->is_prepared = true;
+    kcopy_set_trouble(c, NULL);
 }
 
 // ---- a cut in the bucket
@@ -67,13 +74,18 @@ static void finish(struct kcopy *c)
         kcopy_retry(c, "its ISR is changing");
         return;
     }
+    if (p->core.log.end == x->offset) { // an earlier attempt has ended before the same batch
+        kcut_cancel(c);
+        set_prepared(c);
+        return;
+    }
     if (!x->producers.n) {
         plog_producers_encode(&(struct plog_producers){0}, &x->producers);
     }
-    if (p->core.log.end > c->settled) {
-        announce(p, c->settled);
+    if (p->core.log.end > x->offset) {
+        announce(p, x->offset);
     }
-    kreplica_rewind_into_bucket(p, c->settled, &x->epochs, buf_slice(&x->producers));
+    kreplica_rewind_into_bucket(p, x->offset, &x->epochs, buf_slice(&x->producers));
 }
 
 static void on_producers(struct klookup *x);
@@ -85,12 +97,12 @@ static void replay(struct kcopy *c)
     const struct kfeed_log *log = &p->tier->log;
     struct kcut *x = c->cut;
     struct klookup *next = klookup_producers(p->rm->remote, &log->of, &log->list, &x->epochs,
-                                             buf_slice(&x->producers), &x->at, c->settled);
+                                             buf_slice(&x->producers), &x->at, x->offset);
     if (next) {
         await(c, next, on_producers);
         return;
     }
-    if (x->at < c->settled) {
+    if (x->at < x->offset) {
         buf_clear(&x->producers);
     }
     finish(c);
@@ -103,6 +115,9 @@ static void on_producers(struct klookup *x)
         buf_fini(&c->cut->producers);
         c->cut->producers = x->producers;
         x->producers = (struct buf){0};
+        if (x->ends_early) {
+            c->cut->at = c->cut->offset = x->end;
+        }
         replay(c);
     }
 }
@@ -149,6 +164,7 @@ static void cut_in_bucket(struct kcopy *c, const struct ktier_segment *continuat
 {
     const struct kreplica *p = c->replica;
     c->cut = mem_zalloc(sizeof(*c->cut));
+    c->cut->offset = c->settled;
     kcopy_set_trouble(c, "it reads the records before the cut from the bucket");
     if (continuation) {
         await(c, klookup_state(p->rm->remote, &p->tier->log.of, continuation), on_epochs);
@@ -194,8 +210,7 @@ void kcut_run(struct kcopy *c)
     if (needs_list && !(p->tier && p->tier->log.is_loaded)) {
         kcopy_retry(c, "it waits for the list of its segments in the bucket");
     } else if (end == cut || (end < cut && !empties && !continuation)) {
-        c->is_prepared = true;
-        kcopy_set_trouble(c, NULL);
+        set_prepared(c);
     } else if (end > cut && end > c->limit) {
         kcopy_retry(c,
                     "it cuts nothing, because records up to offset %lld have arrived since the "

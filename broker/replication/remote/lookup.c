@@ -165,6 +165,11 @@ static enum err replay(struct ktransfer *t)
         kremote_walk_init(&w, &t->call, x->name, &manifest, 0);
         while (kremote_walk_has_more(&w) && !(e = kremote_walk_next(&w, &b)) &&
                b.base_offset < x->end) {
+            if (kbatch_last_offset(&b) >= x->end) {
+                x->ends_early = true;
+                x->end = b.base_offset > x->from ? b.base_offset : x->from;
+                break;
+            }
             if (kbatch_last_offset(&b) >= x->from) {
                 note_batch(&state, &b);
             }

@@ -23,6 +23,7 @@ struct klookup {
     // Of klookup_time() and klookup_replay().
     int64_t ms, from, end;
     struct plog_timestamp_offset found;
+    bool ends_early; // the replay's end was inside a batch, and is now at the start of that batch
 
     // Of klookup_state() and klookup_replay(). `done` may take them.
     struct plog_epochs epochs;

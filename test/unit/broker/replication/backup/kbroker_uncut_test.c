@@ -12,6 +12,7 @@
 #include "broker/server/parts.h"
 #include "broker/storage/log/folder.h"
 #include "test/support/kloopback.h"
+#include "test/support/plog_kit.h"
 
 enum { SEGMENTS = 3, SEGMENT_RECORDS = 4, CUT = 6 };
 
@@ -101,6 +102,45 @@ static void test_a_leader_that_has_missed_the_cut_keeps_the_records_below(void *
     return_to_the_cut();
 }
 
+static void on_replayed(struct klookup *x)
+{
+    assert_int_equal(x->transfer.err, ERR_OK);
+    *(int64_t *)x->owner = x->ends_early ? x->end : INT64_MAX;
+}
+
+// Returns the earlier end of a replay up to that offset, or INT64_MAX.
+static int64_t replay_to(int64_t from, int64_t end)
+{
+    const struct kfeed_log *log = &replica()->tier->log;
+    const struct ktier_segment *s = &log->list.v[log->list.n - 1];
+    int64_t result = -1;
+    assert_int_equal(s->start, from);
+    struct klookup *x = klookup_replay(&r->b->remote, &log->of, s, SLICE_NULL, from, end);
+    x->done = on_replayed;
+    x->owner = &result;
+    kloopback_pass_ms(&loopback, 1000);
+    return result;
+}
+
+// After an unclean election, the other cluster may have ended at any offset of this history.
+static void test_a_cut_inside_a_batch_moves_to_its_start(void **state)
+{
+    (void)state;
+    enum { FIRST = SEGMENTS * SEGMENT_RECORDS };
+    struct buf batch = {0};
+    uint32_t client = krig_connect(r);
+    assert_int_equal(krig_produce(r, client, "t", "value")->base_offset, FIRST);
+    pkit_make(&batch, &(struct pkit_batch){
+                          .tag = "three", .n = 3, .ms = r->f->env.wall.ms, .producer = -1});
+    krig_send_batch(r, client, "t", buf_slice(&batch));
+    buf_fini(&batch);
+    kloopback_pass_ms(&loopback, 60000);
+    assert_int_equal(replay_to(FIRST, FIRST + 1), INT64_MAX);
+    assert_int_equal(replay_to(FIRST, FIRST + 2), FIRST + 1);
+    assert_int_equal(replay_to(FIRST, FIRST + 3), FIRST + 1);
+    assert_int_equal(replay_to(FIRST, FIRST + 4), INT64_MAX);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -108,6 +148,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_lost_log_is_refilled_up_to_the_cut),
         TEST(test_a_leader_that_has_missed_the_cut_keeps_the_records_below),
+        TEST(test_a_cut_inside_a_batch_moves_to_its_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
