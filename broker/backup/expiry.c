@@ -73,6 +73,19 @@ static bool is_due(const struct kexpiry *x, int64_t time_ms, int64_t paused_ms)
            (paused_ms >= x->retention_ms || x->steady_ms >= x->retention_ms);
 }
 
+// The points of one round are kept together, so the holds need the lowest of their starts.
+static void lower_starts(struct backup_point *p, const struct backup_point *rival)
+{
+    for (const struct backup_topic *t = p->topics; t < p->topics + p->topics_n; t++) {
+        for (int32_t i = 0; i < t->partitions_n; i++) {
+            const struct backup_partition *other = kpoint_partition(rival, &t->id, i);
+            int64_t start = other ? other->log.start : 0;
+            struct backup_log *log = &t->partitions[i].log;
+            log->start = start < log->start ? start : log->start;
+        }
+    }
+}
+
 // Reads the points of the round of points[last], which is the last one of it.
 static enum err read_round(struct look *l, size_t last, struct arena *mem)
 {
@@ -86,6 +99,9 @@ static enum err read_round(struct look *l, size_t last, struct arena *mem)
             const struct backup_pack *pack =
                 kpoint_pack(all->packs, all->packs_n, p->packs[k].round, p->packs[k].nonce);
             l->is_used[pack ? (size_t)(pack - all->packs) : all->packs_n] = true;
+        }
+        if (!e && i < last) {
+            lower_starts(p, l->oldest);
         }
         l->oldest = p;
     }

@@ -320,6 +320,28 @@ static void put_point_of_other(int32_t leader_epoch)
     buf_fini(&bytes);
 }
 
+// Broker 0 did not know of this one, and its log of the partition began later.
+static void test_the_holds_follow_the_lowest_start_in_the_oldest_round(void **state)
+{
+    (void)state;
+    struct buf bytes = {0};
+    produce_for_s(10);
+    struct backup_point *p = point_at(all.points_n - 1);
+    p->time_ms--;
+    p->broker = 0;
+    struct backup_log *log = &kpoint_partition(p, &(struct kmsg_uuid){"t"}, 0)->log;
+    log->start = log->floor = 1;
+    struct kpoint_name name = kpoint_name_of(p);
+    assert_int_equal(kpoint_encode(p, &bytes), ERR_OK);
+    assert_int_equal(kbucket_put(bucket(), kpoint_name_fmt(&mem, "", &name), buf_slice(&bytes)),
+                     ERR_OK);
+    buf_fini(&bytes);
+    pass_s(2 * RETENTION_S);
+    assert_int_equal(all.points_n, 2);
+    assert_int_equal(partition_at(0)->log.start, 1);
+    assert_int_equal(kholds_start(&r->b->remote, (uint8_t[16]){"t"}, 0, false), 0);
+}
+
 static void produce_and_stop(bool is_cut_off)
 {
     r->b->loop.health.is_cut_off = r->b->heartbeats.has_probe_failed = is_cut_off;
@@ -419,6 +441,7 @@ int main(void)
         TEST(test_an_erased_value_leaves_the_bucket_and_then_all_rests),
         TEST(test_a_topic_that_vanishes_without_evidence_stays),
         TEST(test_a_broker_that_stops_saves_its_last_record_and_takes_no_other),
+        TEST(test_the_holds_follow_the_lowest_start_in_the_oldest_round),
         TEST(test_a_deposed_leader_that_stops_writes_no_point),
         TEST(test_a_leader_that_is_only_cut_off_saves_its_last_record),
         TEST(test_a_listing_that_fails_costs_nothing_of_the_last_point),
