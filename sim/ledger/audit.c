@@ -166,7 +166,7 @@ static bool has_expired(const struct ledger_reading *r, const struct later *late
 }
 
 // A record that is lost may have replaced this one before. Otherwise no other record can have its
-// offset, except on a disk that is gone.
+// offset, except on a disk that is gone, or in a history that an audit has found to be lost.
 static bool is_compacted(const struct ledger *l, const struct ledger_log *log,
                          const struct later *later, const struct ledger_entry *e)
 {
@@ -177,7 +177,8 @@ static bool is_compacted(const struct ledger *l, const struct ledger_log *log,
         return true;
     }
     for (const struct ledger_entry *x = ledger_entries_at(log, e->offset); x; x = x->rival) {
-        if (x != e && x->promised_ns && x->written_ns > e->written_ns && !x->harm.is_destroyed) {
+        if (x != e && x->promised_ns && x->written_ns > e->written_ns &&
+            x->written_ns > e->served_ns && !x->harm.is_destroyed) {
             return false;
         }
     }
@@ -249,6 +250,7 @@ static void renew_promises(struct ledger *l, struct ledger_log *log)
 {
     for (size_t i = 0; i < log->n; i++) {
         struct ledger_entry *e = log->v[i];
+        e->served_ns = e->is_served ? l->audit_ns : e->served_ns;
         e->was_shown |= e->is_marker && is_there(l, log, e);
         if (is_there(l, log, e)) {
             e->harm = (struct ledger_harm){0};

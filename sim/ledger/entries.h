@@ -39,6 +39,7 @@ struct ledger_entry {
     bool was_shown;       // to a client, also by an acknowledgement with acks=1
     bool is_acked_offset; // a client was told that this commit has succeeded
     bool is_served;       // in the last reading
+    int64_t served_ns;    // the last audit that has read it
     enum ledger_fate fate;
     bool is_released;    // it has expired, or a later record has its key
     bool is_saved;       // in the last restore point with its log that was looked at
