@@ -214,6 +214,15 @@ static enum err close_gap(struct plog *log, int64_t gap)
     return e == ERR_NOSPACE ? ERR_OK : e;
 }
 
+// Batches that are missing at the end of a segment are a hole. But between two of its batches they
+// would look like a gap of compaction, so the next append must go to a new segment.
+static enum err close_after_hole(struct plog *log)
+{
+    const struct plog_hole *hole = plog_holes_find(&log->holes, log->end - 1);
+    bool ends_in_hole = hole && hole->from < log->end && plog_active(log)->base < log->end;
+    return ends_in_hole ? plog_roll(log) : ERR_OK;
+}
+
 static enum err cut_at(struct plog *log, int64_t offset, bool keeps_gap)
 {
     if (log->failed) {
@@ -243,6 +252,7 @@ static enum err cut_at(struct plog *log, int64_t offset, bool keeps_gap)
           : plog_load_producers(log, NULL, plog_active(log)->base,
                                 (struct wall){log->producers.now_ms});
     e = e || gap == log->end ? e : close_gap(log, gap);
+    e = e ? e : close_after_hole(log);
     plog_holes_save(log);
     return e ? plog_fail(log, e, "a truncation") : ERR_OK;
 }

@@ -520,6 +520,21 @@ static void test_a_truncation_makes_a_repair_stale(void **state)
     assert_int_equal(plog_next_damage(a.log, 0), -1);
 }
 
+static void test_a_hole_is_repaired_after_a_truncation_in_it_and_an_append(void **state)
+{
+    (void)state;
+    int64_t first = a.log->segments[0].base, end = base + 2;
+    pkit_reopen(&a, true);
+    crashdisk_lose(a.f->disk, path_of(base, ".log"));
+    pkit_reopen(&a, true);
+    assert_int_equal(plog_truncate(a.log, end), ERR_OK);
+    assert_int_equal(pkit_put(&a, "next", 1), end);
+    pkit_reopen(&a, true);
+    assert_int_equal(plog_next_damage(a.log, 0), base);
+    assert_true(scrub(&a, first, &b, false));
+    assert_int_equal(plog_next_damage(a.log, 0), -1);
+}
+
 static void test_holes_join_and_split(void **state)
 {
     (void)state;
@@ -568,6 +583,7 @@ int main(void)
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
         WITH_LOGS(test_a_truncation_makes_a_repair_stale),
+        WITH_LOGS(test_a_hole_is_repaired_after_a_truncation_in_it_and_an_append),
         cmocka_unit_test(test_holes_join_and_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
