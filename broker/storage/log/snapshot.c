@@ -315,7 +315,9 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
         e = find_first_producers(log, limit, &from);
         e = e || from > plog_first_base(log) ? e : begin_without_snapshot(log);
     }
-    log->replayed_from = from;
+    // Snapshots that an earlier replay has made across a hole stay wrong until its repair.
+    bool is_kept = log->damaged_from < log->damaged_to && log->replayed_from < log->replayed_to;
+    log->replayed_from = is_kept && log->replayed_from < from ? log->replayed_from : from;
     log->replayed_to = log->end;
     for (size_t i = plog_segment_of(log, from); i < log->segments_n && !e; i++) {
         // An empty segment may have the index of aborted transactions from before it was cut.

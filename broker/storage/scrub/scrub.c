@@ -521,9 +521,7 @@ static enum err reload_producers(struct plog *log, int64_t base, struct wall now
     }
     log->recovery_point = base < log->recovery_point ? base : log->recovery_point;
     plog_publish(log);
-    int64_t from = log->replayed_from; // an earlier hole may still be open
     e = plog_load_producers(log, NULL, base, now);
-    log->replayed_from = from < log->replayed_from ? from : log->replayed_from;
     return e ? e : plog_flush(log);
 }
 
