@@ -68,6 +68,7 @@ static int16_t begin_search(const struct kstore_task *t, struct kwork *w)
     int64_t limit = w->read.limit;
     w->read.aborted_n = 0;
     w->read.is_at_hole = !plog_limit_to_hole(log, from, &limit);
+    w->read.hole_at = limit < w->read.limit ? limit : 0;
     if (w->read.is_at_hole || (s->damaged && !plog_seek_is_stale(log, s))) {
         return KERR_KAFKA_STORAGE_ERROR;
     }
@@ -270,6 +271,10 @@ static void read_file(struct kstore_task *t, struct kwork *w, size_t max)
     struct plog_range r;
     w->error = plog_seek_end(&w->read.seek, max, !t->has_records, &r, &w->read.next);
     w->read.has_more = w->read.seek.has_more;
+    // After a gap of compaction the reader must meet the hole, or it takes that for the end.
+    if (w->read.hole_at && !w->error && !r.n && !w->read.has_more && w->read.next < 0) {
+        w->read.next = w->read.hole_at;
+    }
     size_t found = r.n;
     // A response with aborted transactions needs the last offset, which only the batches have.
     bool is_sent = t->in_place && !r.empty && r.n >= FILE_MIN && !w->read.aborted_n;

@@ -135,7 +135,8 @@ struct kwork {
             bool has_more;     // out, without `source`: further batches lie below the limit
             // Only for read.c.
             struct plog_seek seek;
-            int64_t next; // the offset at which the search continues
+            int64_t next;    // the offset at which the search continues
+            int64_t hole_at; // where a hole ends the search before the limit, or 0
             bool found, cold;
             bool is_at_hole; // out: the error is about damage that the log knows
         } read;

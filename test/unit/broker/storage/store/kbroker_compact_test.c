@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "broker/server/parts.h"
+#include "broker/storage/log/log.h"
 #include "test/support/kbroker_rig.h"
 
 #define COMPACTED "log.segment.bytes=200\nlog.cleanup.policy=compact\n"
@@ -166,6 +167,26 @@ static void test_records_above_a_limit_replace_nothing(void **state)
     }
 }
 
+// A coordinator that loads its partition would take an empty result for the end of the log.
+static void test_a_read_from_a_gap_meets_the_hole_after_it(void **state)
+{
+    (void)state;
+    struct krig *r = begin(COMPACTED);
+    krig_pass_ms(r, SYNCED_MS);
+    krig_pass_ms(r, BACKOFF_MS);
+    assert_false(first_file_has(r, "old"));
+    plog_note_hole(kreplica_get(&r->b->replicas, SLICE_LIT("t"), 0)->log.plog, 3, 4);
+    struct fetch_request_partition p = {.fetch_offset = 2, .partition_max_bytes = 1000};
+    struct fetch_request_topic t = {.topic = SLICE_LIT("t"), .partitions = &p, .partitions_n = 1};
+    struct fetch_request q = {.replica_id = -1, .max_bytes = 1000, .topics = &t, .topics_n = 1};
+    uint32_t c = krig_connect(r);
+    krig_ask(r, c, KAPI_fetch, 6, 1, &q);
+    krig_turn(r);
+    const struct fetch_response *a = krig_answer(r, c, KAPI_fetch, 6, 1);
+    assert_int_equal(a->responses->partitions->error_code, KERR_KAFKA_STORAGE_ERROR);
+    krig_free(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +195,7 @@ int main(void)
         cmocka_unit_test(test_settings_at_run_time),
         cmocka_unit_test(test_deleted_meanwhile),
         cmocka_unit_test(test_records_above_a_limit_replace_nothing),
+        cmocka_unit_test(test_a_read_from_a_gap_meets_the_hole_after_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
