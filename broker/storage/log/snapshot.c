@@ -325,6 +325,12 @@ enum err plog_load_producers(struct plog *log, const struct plog_listing *files,
             e = replay(log, i, from, rebuilt);
         }
     }
+    // An earlier process may have made such snapshots for a repair in a log with transactions.
+    const struct plog_hole *hole = plog_holes_find(&log->holes, plog_local_start(log));
+    bool has_transactions = log->producers.has_marker || log->producers.txns.open_n;
+    if (hole && hole->from < log->replayed_from && (has_transactions || log->aborts.n)) {
+        log->replayed_from = hole->from;
+    }
     return e;
 }
 

@@ -528,8 +528,9 @@ static enum err reload_producers(struct plog *log, int64_t base, struct wall now
 static enum err swap_in(struct plog *log, struct plog_scrub *s, const struct plog_swap *swap,
                         struct wall now)
 {
+    bool was_damaged = log->damaged_from < swap->end && log->damaged_to > swap->base;
     bool was_replayed = swap->end > log->replayed_from && swap->base < log->replayed_to &&
-                        log->damaged_from < swap->end && log->damaged_to > swap->base;
+                        (was_damaged || s->fetched);
     enum err e = s->given_up || s->aside_end ? keep_damaged(log, s, now) : ERR_OK;
     // The other replica may have compacted less. Its old values must go before their tombstones do.
     if (!e && s->fetched && log->conf.cleanup_compact) {

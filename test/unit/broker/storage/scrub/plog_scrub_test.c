@@ -473,9 +473,8 @@ static void test_a_damaged_snapshot_is_made_again(void **state)
 }
 
 // The hole has the marker of a transaction, which the snapshot therefore shows as open.
-static void test_a_snapshot_across_a_hole_is_made_again_after_a_truncation(void **state)
+static void make_snapshot_across_hole(void)
 {
-    (void)state;
     const char *path = path_of(0, ".log");
     flip(&a, path, fake_env_peek(a.f, path).n - 1, 0);
     assert_false(scrub(&a, 0, &a, false));
@@ -483,11 +482,30 @@ static void test_a_snapshot_across_a_hole_is_made_again_after_a_truncation(void 
     flip(&a, path_of(base, ".log"), 65, 0);
     assert_false(scrub(&a, base, &a, false));
     assert_false(are_equal(&a, &b, path_of(base, ".snapshot")));
-    assert_int_equal(plog_truncate(a.log, a.log->end - 1), ERR_OK);
+}
+
+static void expect_right_snapshot_after_repairs(void)
+{
     assert_true(scrub(&a, 0, &b, false));
     assert_true(scrub(&a, base, &b, false));
     assert_true(are_equal(&a, &b, path_of(base, ".snapshot")));
     expect_equal(&a, &b, base);
+}
+
+static void test_a_snapshot_across_a_hole_is_made_again_after_a_truncation(void **state)
+{
+    (void)state;
+    make_snapshot_across_hole();
+    assert_int_equal(plog_truncate(a.log, a.log->end - 1), ERR_OK);
+    expect_right_snapshot_after_repairs();
+}
+
+static void test_a_snapshot_across_a_hole_is_made_again_after_a_restart(void **state)
+{
+    (void)state;
+    make_snapshot_across_hole();
+    pkit_reopen(&a, true);
+    expect_right_snapshot_after_repairs();
 }
 
 static void test_any_byte_of_a_small_file_is_corrected_by_a_start(void **state)
@@ -599,6 +617,7 @@ int main(void)
         WITH_LOGS(test_a_wrong_end_of_an_abort_is_repaired_after_a_compaction),
         WITH_LOGS(test_a_damaged_snapshot_is_made_again),
         WITH_LOGS(test_a_snapshot_across_a_hole_is_made_again_after_a_truncation),
+        WITH_LOGS(test_a_snapshot_across_a_hole_is_made_again_after_a_restart),
         WITH_LOGS(test_any_byte_of_a_small_file_is_corrected_by_a_start),
         WITH_LOGS(test_batches_of_another_history_are_refused),
         WITH_LOGS(test_a_truncation_makes_a_repair_stale),
