@@ -250,15 +250,22 @@ int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, cons
     return id;
 }
 
-bool kctl_are_all_blank(const struct kctl *c, const struct kctl_partition *p,
-                        const struct klist *of)
+static int32_t count_blank(const struct kctl *c, const struct kctl_partition *p,
+                           const struct klist *of)
 {
-    bool are = klist_n(of) > 0;
-    for (int32_t i = 0; are && i < klist_n(of); i++) {
+    int32_t n = 0;
+    for (int32_t i = 0; i < klist_n(of); i++) {
         const struct kcluster_condition *log = log_of(c, p, of->id[i]);
-        are = log && log->is_blank;
+        n += log && log->is_blank;
     }
-    return are;
+    return n;
+}
+
+// A single missing log is most likely lost, and min.insync.replicas=2 leaves a copy of its records.
+bool kctl_lacks_disks(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+{
+    int32_t n = count_blank(c, p, of);
+    return count_blank(c, p, p->state.isr) == klist_n(p->state.isr) && (n > 1 || n == klist_n(of));
 }
 
 bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)

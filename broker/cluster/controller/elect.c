@@ -205,13 +205,13 @@ static int32_t choose_after_crash(const struct kctl *c, const struct kctl_topic 
 
 // Every member of the ISR is down or incomplete. If all replicas have reported, the best log has
 // every record that still exists. An unclean election loses the records that only absent replicas
-// have. If all logs are missing, their disks are more likely misplaced than lost.
+// have. Misplaced disks are worth waiting for.
 static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic *t,
                                   const struct kctl_partition *p, const struct klist *all)
 {
     bool unclean = t->unclean || p->unclean;
     if (kctl_all_have_reported(c, p, all, unclean)) {
-        return !unclean && kctl_are_all_blank(c, p, all) ? -1 : kctl_best_log(c, p, all);
+        return !unclean && kctl_lacks_disks(c, p, all) ? -1 : kctl_best_log(c, p, all);
     }
     struct klist *any = unclean ? least_penalized(c, p, all, all, PENALTY_DOWN) : NULL;
     int32_t id = any ? any->id[0] : -1;

@@ -316,6 +316,37 @@ static void test_blank_logs_wait_for_one_real_disk(void **state)
     expect(3, 2, "3");
 }
 
+static const struct kcluster_condition blank = {
+    .flaw = KFLAW_INCOMPLETE, .log_epoch = -1, .is_blank = true};
+
+// Broker 1 was the whole ISR, and has started without its disk.
+static void report_blank_isr(struct kcluster_condition third)
+{
+    reporting_brokers("23", "");
+    reporting_brokers("", "123");
+    report_log(1, blank, false);
+    report_log(2, log_to(5), false);
+    report_log(3, third, false);
+}
+
+static void test_a_blank_isr_is_replaced_by_a_whole_log(void **state)
+{
+    (void)state;
+    report_blank_isr(log_to(7));
+    expect(3, 3, "3");
+}
+
+static void test_a_blank_isr_waits_while_disks_are_mounted_one_by_one(void **state)
+{
+    (void)state;
+    report_blank_isr(blank);
+    expect(-1, 2, "1");
+    struct kcluster_condition mounted = log_to(9);
+    mounted.flaw = KFLAW_INCOMPLETE;
+    report_log(1, mounted, false);
+    expect(1, 3, "1");
+}
+
 static void test_a_reassignment_ends_while_a_replica_that_stays_is_down(void **state)
 {
     (void)state;
@@ -355,6 +386,8 @@ int main(void)
         RULE(test_a_claim_ends_with_its_broker),
         RULE(test_blank_logs_wait_for_the_operator),
         RULE(test_blank_logs_wait_for_one_real_disk),
+        RULE(test_a_blank_isr_is_replaced_by_a_whole_log),
+        RULE(test_a_blank_isr_waits_while_disks_are_mounted_one_by_one),
         RULE(test_a_reassignment_ends_while_a_replica_that_stays_is_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
