@@ -92,6 +92,18 @@ enum err plog_small_load(struct env *env, const char *dir, const char *name, str
     return e;
 }
 
+enum err plog_small_find(struct env *env, const char *dir, const char *name)
+{
+    char path[PLOG_PATH_MAX];
+    plog_path(path, dir, name, "");
+    int fd;
+    enum err e = env->ops->file_open(env, path, ENV_OPEN_READ, &fd);
+    if (!e) {
+        env->ops->file_close(env, fd);
+    }
+    return e;
+}
+
 static enum err write_file(struct env *env, const char *path, struct slice content, bool sync)
 {
     int fd;

@@ -30,6 +30,8 @@ void plog_path(char out[PLOG_PATH_MAX], const char *dir, const char *name, const
 // Appends the content of dir/name to *b. ERR_NOTFOUND; ERR_LIMIT: the file is too large.
 must_check enum err plog_small_load(struct env *env, const char *dir, const char *name,
                                     struct buf *b);
+// ERR_OK: the file exists. ERR_NOTFOUND: it does not.
+must_check enum err plog_small_find(struct env *env, const char *dir, const char *name);
 // The file has the old or the new content after a crash, never a part.
 must_check enum err plog_small_replace(struct env *env, const char *dir, const char *name,
                                        struct slice content);

@@ -7,14 +7,6 @@
 #include "broker/storage/log/log.h"
 #include "durable.h"
 
-static enum err find(struct env *env, const char *folder, const char *file)
-{
-    struct buf content = {0};
-    enum err e = plog_small_load(env, folder, file, &content);
-    buf_fini(&content);
-    return e;
-}
-
 static void drop(struct env *env, const char *folder, const char *file)
 {
     if (!plog_small_remove(env, folder, file)) {
@@ -59,13 +51,13 @@ static void survey_log(void *ctx, struct slice topic, int32_t partition)
     }
     plog_listing_fini(&files);
     if (slice_eq_str(topic, "__transaction_state")) {
-        s->has_cached_txns |= find(env, folder, PLOG_CACHED_FILE) != ERR_NOTFOUND;
+        s->has_cached_txns |= plog_small_find(env, folder, PLOG_CACHED_FILE) != ERR_NOTFOUND;
     }
 }
 
 bool plog_caching_on_start(struct plog_dir *d, bool is_doubted)
 {
-    bool was_syncing = !find(d->env, d->path, PLOG_SYNCING_FILE);
+    bool was_syncing = !plog_small_find(d->env, d->path, PLOG_SYNCING_FILE);
     struct survey s = {.dir = d, .marks_all = is_doubted || (!d->was_clean && !was_syncing)};
     plog_dir_each(d, survey_log, &s);
     if ((s.has_marked || (s.marks_all && d->n)) && !s.error) {
@@ -89,7 +81,7 @@ void plog_caching_on_clean_stop(struct plog_dir *d)
 
 bool plog_has_cached(const struct plog *log)
 {
-    return find(log->env, log->path, PLOG_CACHED_FILE) != ERR_NOTFOUND;
+    return plog_small_find(log->env, log->path, PLOG_CACHED_FILE) != ERR_NOTFOUND;
 }
 
 // A killed process may have left the file unsynced, so it gets a byte when it is durable. If it

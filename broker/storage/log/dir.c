@@ -489,9 +489,7 @@ static enum err take_clean_mark(struct plog_dir *d)
 
 static enum err find_doubt(struct plog_dir *d)
 {
-    struct buf content = {0};
-    enum err e = plog_small_load(d->env, d->path, PLOG_DOUBTED_FILE, &content);
-    buf_fini(&content);
+    enum err e = plog_small_find(d->env, d->path, PLOG_DOUBTED_FILE);
     d->has_doubted_file = d->is_doubted = !e;
     return e == ERR_NOTFOUND ? ERR_OK : e;
 }

@@ -94,9 +94,7 @@ void plog_end_doubt(struct plog_dir *d)
 // A mark with another cause stays as it is.
 static enum err mark_restored(struct env *env, const char *folder)
 {
-    struct buf content = {0};
-    enum err e = plog_small_load(env, folder, PLOG_INCOMPLETE_FILE, &content);
-    buf_fini(&content);
+    enum err e = plog_small_find(env, folder, PLOG_INCOMPLETE_FILE);
     if (!e) { // a killed process may have left it unsynced
         e = plog_small_sync(env, folder, PLOG_INCOMPLETE_FILE);
         return e ? e : env->ops->sync_dir(env, folder);
@@ -170,10 +168,7 @@ void plog_unmark(struct plog *log)
 // A mark that cannot be read counts, too.
 bool plog_is_blank(const struct plog *log)
 {
-    struct buf content = {0};
-    enum err e = plog_small_load(log->env, log->path, PLOG_BLANK_FILE, &content);
-    buf_fini(&content);
-    return e != ERR_NOTFOUND;
+    return plog_small_find(log->env, log->path, PLOG_BLANK_FILE) != ERR_NOTFOUND;
 }
 
 void plog_unmark_blank(struct plog *log)

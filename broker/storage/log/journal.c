@@ -51,15 +51,6 @@ static struct witness witness_of(const struct plog_dir *d, int index)
     return w;
 }
 
-static bool has_witness(const struct plog_dir *d, int index)
-{
-    struct witness w = witness_of(d, index);
-    struct buf content = {0};
-    enum err e = plog_small_load(d->env, w.guard, w.name, &content);
-    buf_fini(&content);
-    return !e;
-}
-
 // Each head begins with the checksum of its other bytes.
 static void seal(uint8_t *head, size_t n)
 {
@@ -461,13 +452,22 @@ static void find_id(struct reading *g, struct part *first)
     g->id = g->has_id ? be64_get(head.p + 4) : 0;
 }
 
+// Returns ERR_NOTFOUND, or the error that keeps it from knowing whether the file has existed.
+static enum err note_missing(struct plog_journal_reader *r, int index)
+{
+    struct witness w = witness_of(r->dir, index);
+    enum err e = plog_small_find(r->dir->env, w.guard, w.name);
+    r->is_damaged |= !e;
+    return e ? e : ERR_NOTFOUND;
+}
+
 static void find_parts(struct reading *g)
 {
     for (int i = 0; i < PLOG_JOURNAL_FILES_MAX && !g->err; i++) {
         struct part *p = &g->parts[i];
         p->index = i;
         open_part(g, p);
-        g->reader->is_damaged |= g->err == ERR_NOTFOUND && has_witness(g->reader->dir, i);
+        g->err = g->err == ERR_NOTFOUND ? note_missing(g->reader, i) : g->err;
         if (g->err == ERR_NOTFOUND && i > 0) {
             g->err = ERR_OK;
             continue;

@@ -108,13 +108,10 @@ static void make_mark(struct plog_sync *s)
 // Its name tempts those who clean a disk up, and without it all further entries would be void.
 static bool lacks_mark(const struct plog_sync *s)
 {
-    char path[PLOG_PATH_MAX];
-    struct plog_file *f = NULL;
     struct plog_name mark = plog_mark_name(s->kept_mark);
-    plog_name_path(path, s->path, mark.offset, mark.kind, mark.stage);
-    enum err e = plog_file_open(s->log->env, path, ENV_OPEN_READ, &f);
-    plog_file_drop(&f);
-    return e == ERR_NOTFOUND;
+    char name[PLOG_NAME_MAX];
+    plog_name_fmt(name, mark.offset, mark.kind, mark.stage);
+    return plog_small_find(s->log->env, s->path, name) == ERR_NOTFOUND;
 }
 
 void plog_sync_run(struct plog_sync *s)

@@ -445,6 +445,25 @@ static void a_lost_file_is_a_loss(void **state)
     }
 }
 
+static void a_lost_file_is_noticed_after_an_error(void **state)
+{
+    (void)state;
+    for (uint64_t calls = 1; calls < 80; calls++) {
+        struct rig r;
+        begin(&r, 1);
+        change_file(&r, 1);
+        put_durably(&r, "d");
+        pkit_reboot(&r.k, false);
+        crashdisk_lose(r.k.f->disk, JOURNAL ".1");
+        r.k.f->fail_at = r.k.f->calls + calls;
+        r.k.f->fail_with = ERR_IO;
+        (void)pkit_open(&r.k);
+        r.k.f->fail_at = 0;
+        pkit_reboot(&r.k, false);
+        finish(&r, "0:a 0 1:b 0 2:c 0 3:d 0 ", true);
+    }
+}
+
 static void a_removal_that_is_cut_short_is_no_loss(void **state)
 {
     (void)state;
@@ -536,6 +555,7 @@ int main(void)
         cmocka_unit_test(damage_is_no_loss_if_the_segment_has_the_records),
         cmocka_unit_test(damage_is_no_loss_in_a_write_that_is_not_needed_or_in_the_files_head),
         cmocka_unit_test(a_lost_file_is_a_loss),
+        cmocka_unit_test(a_lost_file_is_noticed_after_an_error),
         cmocka_unit_test(a_removal_that_is_cut_short_is_no_loss),
         cmocka_unit_test(an_entry_behind_records_that_waited_for_a_sync_is_no_loss),
         cmocka_unit_test(a_start_on_a_full_disk_uses_the_reserve),
