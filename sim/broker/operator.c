@@ -109,10 +109,19 @@ static bool do_enough_run(const struct operator_state *o)
     return does;
 }
 
+// The controller cannot tell whether they are lost or only unmounted.
+static bool lacks_disks(const struct operator_state *o)
+{
+    return __builtin_popcount(o->replaced & o->brokers) > 1;
+}
+
 // A replica that has crashed cannot know that it is whole, so it takes a majority of those.
 static bool may_wait(const struct operator_state *o)
 {
     unsigned lacking = ~o->started | o->behind | o->replaced;
+    if (lacks_disks(o) && !o->w->kafka) {
+        return true;
+    }
     if (!(o->brokers & ~o->started)) {
         return replicas_without(o, o->replaced) <= 0;
     }
@@ -121,10 +130,11 @@ static bool may_wait(const struct operator_state *o)
 }
 
 // Kafka's controller relies on no replica that has crashed. Within the promise, no partition waits
-// while all nodes run.
+// while all nodes run, and at most one lacks its disk.
 static enum excuse excuse_for_wait(const struct operator_state *o)
 {
-    if (o->started == o->nodes && !o->cluster->ledger.risk && o->replaced != o->brokers) {
+    if (o->started == o->nodes && !o->cluster->ledger.risk && o->replaced != o->brokers &&
+        !lacks_disks(o)) {
         return EXCUSE_NONE;
     }
     unsigned doubted = ~o->started | o->behind | o->replaced | o->crashed;
@@ -193,10 +203,13 @@ bool operator_achieve(struct operator_state *o, bool (*job)(struct operator_stat
                         excuse_for_wait(o) ? "" : " and no reason to wait", o->shell.error,
                         s.summary);
         } else if (explains_wait(o, &s) && excuse(w, excuse_for_wait(o))) {
-            if (!insists || !o->cluster->ledger.risk) {
+            if (insists && o->cluster->ledger.risk) {
+                elect_unclean(o);
+            } else if (insists && o->started == o->nodes && lacks_disks(o)) {
+                (void)shell_elect_unclean(&o->shell); // a copy is left, so it must lose nothing
+            } else {
                 return false;
             }
-            elect_unclean(o);
         }
     }
     return !w->report.failed;

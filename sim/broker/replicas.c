@@ -351,8 +351,18 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
-// A lost log is no copy even of an empty partition. If all logs are lost, it has to wait for the
-// operator, who comes only in a drill.
+// If the logs of its ISR and of two replicas are lost, a partition has to wait for the operator,
+// who comes only in a drill.
+static bool would_wait(const struct partition *p, int32_t id)
+{
+    unsigned blank = 1U << id;
+    for (int32_t other = 0; other < BROKERS_MAX; other++) {
+        blank |= p->replicas[other].is_blank ? 1U << other : 0;
+    }
+    return !(p->in_sync & ~blank) && __builtin_popcount(blank & p->assigned) > 1;
+}
+
+// A lost log is no copy even of an empty partition.
 static bool has_other_copy(const struct partition *p, int32_t id)
 {
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
@@ -386,7 +396,8 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
             bool is_spare =
                 at_once ? truth_has_intact(p, p->in_sync & live) : has_other_copy(p, id);
             bool is_needed = p->in_sync & 1U << id || !truth_has_intact(p, p->in_sync);
-            if ((is_needed && !is_spare) || may_be_elected_blindly(truth, p, id)) {
+            if ((is_needed && (!is_spare || would_wait(p, id))) ||
+                may_be_elected_blindly(truth, p, id)) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }
