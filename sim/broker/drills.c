@@ -324,6 +324,9 @@ static void empty_disks(struct operator_state *o)
 static void unmounted_disks(struct operator_state *o)
 {
     struct buf disks[NODES_MAX] = {0};
+    if (o->least_replicas == 1 && !is_reckless(o)) {
+        return; // a single replica begins anew, and the mount would hide the only copy
+    }
     end_all(o);
     for (unsigned rest = o->brokers; rest;) {
         struct host *h = draw(o->w, &rest);

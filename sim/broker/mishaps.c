@@ -161,7 +161,8 @@ static void meet_as_broker(struct broker *b)
     struct cluster *c = b->host->cluster;
     struct truth *truth = &c->truth;
     struct topic *t = truth_topic(truth, topic_names[STEADY]);
-    bool meets = t && b->mishap && truth_allows_loss(truth, b->id, b->mishap == MISHAP_HOLE);
+    bool is_hole = b->mishap == MISHAP_HOLE, may_empty = !is_hole && b->mishap != MISHAP_LOST_END;
+    bool meets = t && b->mishap && truth_allows_loss(truth, b->id, is_hole, may_empty);
     if (meets) {
         c->has_lost_files = true;
         ledger_before_fault(&c->ledger);

@@ -109,10 +109,10 @@ static bool do_enough_run(const struct operator_state *o)
     return does;
 }
 
-// The controller cannot tell whether they are lost or only unmounted.
+// They may have had the only copies, and the controller cannot tell lost disks from unmounted ones.
 static bool lacks_disks(const struct operator_state *o)
 {
-    return __builtin_popcount(o->replaced & o->brokers) > 1;
+    return __builtin_popcount(o->replaced & o->brokers) >= o->cluster->ledger.min_insync;
 }
 
 // A replica that has crashed cannot know that it is whole, so it takes a majority of those.
@@ -130,7 +130,7 @@ static bool may_wait(const struct operator_state *o)
 }
 
 // Kafka's controller relies on no replica that has crashed. Within the promise, no partition waits
-// while all nodes run, and at most one lacks its disk.
+// while all nodes run, and fewer than min.insync.replicas lack their disks.
 static enum excuse excuse_for_wait(const struct operator_state *o)
 {
     if (o->started == o->nodes && !o->cluster->ledger.risk && o->replaced != o->brokers &&

@@ -351,15 +351,16 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
-// If the logs of its ISR and of two replicas are lost, a partition has to wait for the operator,
+// If the logs of its ISR and of min.insync.replicas are lost, a partition has to wait for the operator,
 // who comes only in a drill.
-static bool would_wait(const struct partition *p, int32_t id)
+static bool would_wait(const struct truth *truth, const struct partition *p, int32_t id)
 {
     unsigned blank = 1U << id;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         blank |= p->replicas[other].is_blank ? 1U << other : 0;
     }
-    return !(p->in_sync & ~blank) && __builtin_popcount(blank & p->assigned) > 1;
+    return !(p->in_sync & ~blank) &&
+           __builtin_popcount(blank & p->assigned) >= truth->cluster->ledger.min_insync;
 }
 
 // A lost log is no copy even of an empty partition.
@@ -383,7 +384,7 @@ static bool may_be_elected_blindly(const struct truth *truth, const struct parti
            p->assigned & 1U << id && (!p->in_sync || (p->in_sync | p->eligible) & 1U << id);
 }
 
-bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
+bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once, bool may_empty)
 {
     unsigned live = 0;
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
@@ -396,7 +397,7 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once)
             bool is_spare =
                 at_once ? truth_has_intact(p, p->in_sync & live) : has_other_copy(p, id);
             bool is_needed = p->in_sync & 1U << id || !truth_has_intact(p, p->in_sync);
-            if ((is_needed && (!is_spare || would_wait(p, id))) ||
+            if ((is_needed && (!is_spare || (may_empty && would_wait(truth, p, id)))) ||
                 may_be_elected_blindly(truth, p, id)) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;

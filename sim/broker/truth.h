@@ -187,7 +187,7 @@ uint32_t truth_sum_of_log(const struct truth *truth, const struct partition *p, 
                           int64_t from);
 void truth_on_exit(struct truth *truth, int32_t id);
 // Whether others have all that a broker is relied on for. at_once: they run, and are in sync.
-bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once);
+bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once, bool may_empty);
 void truth_on_crash(struct truth *truth, int32_t id, bool loses_cache); // when it starts again
 void truth_on_damage(struct partition *p, int32_t id, bool is_incomplete);
 // The first committed offset that a replica lacks whose log has this end.

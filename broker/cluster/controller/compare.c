@@ -261,11 +261,13 @@ static int32_t count_blank(const struct kctl *c, const struct kctl_partition *p,
     return n;
 }
 
-// A single missing log is most likely lost, and min.insync.replicas=2 leaves a copy of its records.
-bool kctl_lacks_disks(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)
+// If fewer logs are missing than min.insync.replicas, another one has each committed record.
+bool kctl_lacks_disks(const struct kctl *c, const struct kctl_topic *t,
+                      const struct kctl_partition *p, const struct klist *of)
 {
     int32_t n = count_blank(c, p, of);
-    return count_blank(c, p, p->state.isr) == klist_n(p->state.isr) && (n > 1 || n == klist_n(of));
+    return count_blank(c, p, p->state.isr) == klist_n(p->state.isr) &&
+           (n >= t->min_insync || n == klist_n(of));
 }
 
 bool kctl_can_compare(const struct kctl *c, const struct kctl_partition *p, const struct klist *of)

@@ -211,7 +211,7 @@ static int32_t choose_outside_isr(const struct kctl *c, const struct kctl_topic 
 {
     bool unclean = t->unclean || p->unclean;
     if (kctl_all_have_reported(c, p, all, unclean)) {
-        return !unclean && kctl_lacks_disks(c, p, all) ? -1 : kctl_best_log(c, p, all);
+        return !unclean && kctl_lacks_disks(c, t, p, all) ? -1 : kctl_best_log(c, p, all);
     }
     struct klist *any = unclean ? least_penalized(c, p, all, all, PENALTY_DOWN) : NULL;
     int32_t id = any ? any->id[0] : -1;

@@ -206,8 +206,9 @@ bool kctl_all_have_reported(const struct kctl *c, const struct kctl_partition *p
                             const struct klist *of, bool only_running);
 // The candidate with the best log; -1: no candidate has reported.
 int32_t kctl_best_log(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
-// Whether the whole ISR has reported missing logs, and those are several, or all of the candidates.
-bool kctl_lacks_disks(const struct kctl *c, const struct kctl_partition *p, const struct klist *of);
+// Whether the whole ISR has reported missing logs, and only missing ones may have some records.
+bool kctl_lacks_disks(const struct kctl *c, const struct kctl_topic *t,
+                      const struct kctl_partition *p, const struct klist *of);
 // Whether a claim of a candidate keeps the intact replicas of `isr` from leading. The leader is
 // then that candidate, or -1 until all of them have reported.
 bool kctl_hear_claims(const struct kctl *c, const struct kctl_partition *p, const struct klist *of,

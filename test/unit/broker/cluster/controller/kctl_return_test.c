@@ -320,8 +320,10 @@ static const struct kcluster_condition blank = {
     .flaw = KFLAW_INCOMPLETE, .log_epoch = -1, .is_blank = true};
 
 // Broker 1 was the whole ISR, and has started without its disk.
-static void report_blank_isr(struct kcluster_condition third)
+static void report_blank_isr(int32_t min_insync, struct kcluster_condition third)
 {
+    rig.min_insync = min_insync;
+    feed_topic();
     reporting_brokers("23", "");
     reporting_brokers("", "123");
     report_log(1, blank, false);
@@ -332,14 +334,24 @@ static void report_blank_isr(struct kcluster_condition third)
 static void test_a_blank_isr_is_replaced_by_a_whole_log(void **state)
 {
     (void)state;
-    report_blank_isr(log_to(7));
+    report_blank_isr(2, log_to(7));
+    expect(3, 3, "3");
+}
+
+static void test_a_blank_isr_waits_if_it_may_have_had_the_only_copy(void **state)
+{
+    (void)state;
+    report_blank_isr(1, log_to(7));
+    expect(-1, 2, "1");
+    struct kcluster_target request = {.topic = SLICE_LIT("t")};
+    step((struct kctl_event){.type = KCTL_UNCLEAN, .targets = &request, .targets_n = 1});
     expect(3, 3, "3");
 }
 
 static void test_a_blank_isr_waits_while_disks_are_mounted_one_by_one(void **state)
 {
     (void)state;
-    report_blank_isr(blank);
+    report_blank_isr(2, blank);
     expect(-1, 2, "1");
     struct kcluster_condition mounted = log_to(9);
     mounted.flaw = KFLAW_INCOMPLETE;
@@ -387,6 +399,7 @@ int main(void)
         RULE(test_blank_logs_wait_for_the_operator),
         RULE(test_blank_logs_wait_for_one_real_disk),
         RULE(test_a_blank_isr_is_replaced_by_a_whole_log),
+        RULE(test_a_blank_isr_waits_if_it_may_have_had_the_only_copy),
         RULE(test_a_blank_isr_waits_while_disks_are_mounted_one_by_one),
         RULE(test_a_reassignment_ends_while_a_replica_that_stays_is_down),
     };
