@@ -359,7 +359,8 @@ static bool would_wait(const struct truth *truth, const struct partition *p, int
     for (int32_t other = 0; other < BROKERS_MAX; other++) {
         blank |= p->replicas[other].is_blank ? 1U << other : 0;
     }
-    return !(p->in_sync & ~blank) &&
+    // Without a leader, its last report may still make it the whole ISR.
+    return (p->leader < 0 || !(p->in_sync & ~blank)) &&
            __builtin_popcount(blank & p->assigned) >= truth->cluster->ledger.min_insync;
 }
 
