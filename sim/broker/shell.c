@@ -471,7 +471,8 @@ static struct kfailure fetch_offset(struct shell *s, struct ktask *t, struct led
 {
     struct offset_fetch_request_topic topic = {
         .name = o->topic, .partition_indexes = &o->partition, .partition_indexes_n = 1};
-    struct offset_fetch_request q = {.group_id = o->group, .topics = &topic, .topics_n = 1};
+    struct offset_fetch_request q = {
+        .group_id = o->group, .topics = &topic, .topics_n = 1, .require_stable = true};
     struct kcall *call =
         ktask_send(shell_begin(s, t), kto_coordinator(KTO_GROUP, o->group), KAPI_offset_fetch, &q);
     call->version_max = 7; // later ones have a list of groups
