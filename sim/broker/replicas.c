@@ -351,8 +351,8 @@ void truth_on_exit(struct truth *truth, int32_t id)
     }
 }
 
-// If the logs of its ISR and of min.insync.replicas are lost, a partition has to wait for the operator,
-// who comes only in a drill.
+// If the logs of its ISR and of min.insync.replicas are lost, a partition has to wait for the
+// operator, who comes only in a drill.
 static bool would_wait(const struct truth *truth, const struct partition *p, int32_t id)
 {
     unsigned blank = 1U << id;
