@@ -398,8 +398,8 @@ bool truth_allows_loss(struct truth *truth, int32_t id, bool at_once, bool may_e
             bool is_spare =
                 at_once ? truth_has_intact(p, p->in_sync & live) : has_other_copy(p, id);
             bool is_needed = p->in_sync & 1U << id || !truth_has_intact(p, p->in_sync);
-            if ((is_needed && (!is_spare || (may_empty && would_wait(truth, p, id)))) ||
-                may_be_elected_blindly(truth, p, id)) {
+            bool waits = may_empty && p->assigned & 1U << id && would_wait(truth, p, id);
+            if ((is_needed && !is_spare) || waits || may_be_elected_blindly(truth, p, id)) {
                 report_line(&truth->w->report, "broker %d keeps its data for %s", id, p->name);
                 return false;
             }
