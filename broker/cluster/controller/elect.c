@@ -252,7 +252,7 @@ static bool lacks_member(const struct kctl *c, const struct kctl_topic *t,
     for (int32_t i = 0; i < klist_n(p->state.isr); i++) {
         lacks |= !kctl_find_broker(c, p->state.isr->id[i]);
     }
-    return lacks && c->has_elr && t->min_insync > 1;
+    return lacks && (c->has_elr || c->all_report) && t->min_insync > 1;
 }
 
 // No live member of the ISR is known to have all records. `crashed` has those that may, or is NULL.

@@ -126,6 +126,24 @@ static void test_a_synced_log_says_so_while_the_others_are_offline(void **state)
     assert_int_equal(rig.partitions[0].lossy_epoch, 0);
 }
 
+// The one that is back may have an old copy of its disk, which would call itself synced.
+static void test_one_crashed_member_waits_for_a_second_without_the_elr(void **state)
+{
+    (void)state;
+    rig.min_insync = 2;
+    rig.was_synced = true;
+    feed_topic();
+    reporting_brokers("23", "1");
+    report_synced(1, 5, KFLAW_NONE);
+    assert_int_equal(rig.partitions[0].leader, -1);
+    reporting_brokers("3", "12");
+    report_synced(1, 5, KFLAW_NONE);
+    struct kcluster_condition longer = log_to(7);
+    longer.high_watermark = 7;
+    report_log(2, longer, false);
+    assert_int_equal(rig.partitions[0].leader, 2);
+}
+
 static void test_a_broker_leads_when_it_has_answered(void **state)
 {
     (void)state;
@@ -382,6 +400,7 @@ int main(void)
         RULE(test_a_synced_log_that_is_damaged_may_have_lost_records),
         RULE(test_a_synced_log_beats_uncommitted_records),
         RULE(test_a_synced_log_gives_way_to_committed_records),
+        RULE(test_one_crashed_member_waits_for_a_second_without_the_elr),
         RULE(test_a_synced_log_says_so_while_the_others_are_offline),
         RULE(test_a_broker_leads_when_it_has_answered),
         RULE(test_sessions_that_end_one_by_one_leave_the_isr_whole),
