@@ -15,6 +15,7 @@ enum {
     PATIENCE_S = 100,
     AWAY_PATIENCE_S = 30, // between two successes of a user while the service is away
     OUTAGE_S = 25,
+    CALM_SYNC_MS = 8,
     OUTAGE_PATIENCE_S = 15
 };
 
@@ -214,7 +215,12 @@ static void enter(struct cluster *c, enum stage stage)
     c->stage = stage;
     c->stage_ns = c->w->now_ns;
     for (int32_t i = 0; i < c->brokers_n; i++) {
-        c->brokers[i].host->shows_usual_sync = stage == STAGE_STORM;
+        struct host *h = c->brokers[i].host;
+        h->shows_usual_sync = stage == STAGE_STORM;
+        // A much slower disk stays out of the ISRs, so it is a fault that ends with the storm.
+        if (stage == STAGE_CALM && h->usual_sync_ns > CALM_SYNC_MS * SIM_MS) {
+            h->usual_sync_ns = CALM_SYNC_MS * SIM_MS;
+        }
     }
 }
 
