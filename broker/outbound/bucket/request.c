@@ -207,7 +207,7 @@ static enum err attempt_with_remedies(struct ks3_request *r, struct kaws_keys *k
 // A write whose response was lost may still arrive later, so its caller must see the failure.
 static bool waits_to_repeat(struct ks3_request *r, int32_t ms)
 {
-    bool is_throttled = r->fetch.status == 429;
+    bool is_throttled = r->refusal.is_throttled;
     if (!(r->is_repeatable || r->refusal.is_from_store || is_throttled) || r->fetch.is_too_long ||
         (r->is_urgent && (is_throttled || ms > 4 * PAUSE_MS))) {
         return false;

@@ -117,6 +117,8 @@ struct ks3_refusal ks3_refusal_of(int status, struct slice head, struct slice bo
     }
     r.blames_clock = r.why && strcmp(r.why, CLOCK) == 0;
     r.is_unsupported = status == 501 || (status == 400 && slice_eq_str(code, "NotImplemented"));
+    // Amazon throttles with 503 SlowDown, and MinIO with SlowDownRead and SlowDownWrite.
+    r.is_throttled = status == 429 || slice_has_prefix(code, SLICE_LIT("SlowDown"));
     struct slice region = ks3_header(head, "x-amz-bucket-region");
     region = region.n ? region : kaws_element(body, "Region", mem);
     if (r.why && strcmp(r.why, REGION) == 0 && region.n) {

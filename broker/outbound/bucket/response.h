@@ -24,7 +24,7 @@ bool ks3_range_parse(struct slice content_range, struct ks3_range *r);
 struct ks3_refusal {
     enum err err;    // one of bucket.h, or ERR_CUT: the range begins behind the object
     bool needs_keys; // other credentials may help
-    bool blames_clock, is_unsupported;
+    bool blames_clock, is_unsupported, is_throttled;
     const char *why;
     bool is_from_store; // it has a code of S3, so the request is not still under way behind a proxy
 };

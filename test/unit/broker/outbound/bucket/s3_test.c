@@ -180,7 +180,7 @@ static void a_read_has_three_attempts(void **state)
 {
     struct bucket_rig *r = *state;
     struct mono began = r->f->env.now;
-    bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
+    bucket_rig_reply(r, 500, "", ERROR("InternalError"));
     bucket_rig_reply(r, 200, TAGGED, "hel");
     r->replies[1].is_cut = true;
     bucket_rig_reply(r, 200, TAGGED, "hello");
@@ -390,6 +390,16 @@ static void a_throttled_write_waits_a_second_unless_it_has_a_condition(void **st
     assert_in_range(mono_diff_ms(r->f->env.now, began), 1000, 1050);
 }
 
+static void slow_down_is_throttling_too(void **state)
+{
+    struct bucket_rig *r = *state;
+    struct mono began = r->f->env.now;
+    bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
+    bucket_rig_reply(r, 200, TAGGED, "");
+    assert_int_equal(put_hello(r, "a"), ERR_OK);
+    assert_in_range(mono_diff_ms(r->f->env.now, began), 1000, 1050);
+}
+
 // The clock begins at 22:13:20 of that day.
 static void a_wrong_clock_is_corrected(void **state)
 {
@@ -461,6 +471,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_range_has_exactly_its_bytes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_list_has_pages, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_wrong_page_is_no_short_list, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(slow_down_is_throttling_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_throttled_write_waits_a_second_unless_it_has_a_condition,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_wrong_clock_is_corrected, set_up, tear_down),

@@ -228,7 +228,7 @@ static void waits_for_the_rate_use_up_no_timeout(void **state)
     bucket_rig_open(r);
     kbucket_set_rate(r->bucket, 1);
     accept_parts(r, 1);
-    bucket_rig_reply(r, 503, "", ERROR("SlowDown"));
+    bucket_rig_reply(r, 500, "", ERROR("InternalError"));
     bucket_rig_reply(r, 200, "etag: 2\n", "");
     bucket_rig_reply(r, 200, "", DONE);
     assert_int_equal(put_summed(r, content), ERR_OK);
