@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "broker/metadata/acl.h"
 
+#include <stdio.h>
+
+#include "base/buf.h"
 #include "base/ip.h"
 #include "base/slice_text.h"
 #include "broker/base/names.h"
@@ -68,6 +71,41 @@ static bool is_in_range(struct slice range, struct slice host)
     return read_range(range, &net) && ip_parse(host, &ip) && ip_net_holds(&net, &ip);
 }
 
+// Also in brackets. An IPv4 address in the form of IPv6 is the IPv4 address.
+static bool read_address(struct slice text, struct ip_net *to)
+{
+    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
+    if (text.n > 2 && text.p[0] == '[' && text.p[text.n - 1] == ']') {
+        text = slice_of(text.p + 1, text.n - 2);
+    }
+    size_t colons = text.n;
+    while (colons && text.p[colons - 1] != ':') {
+        colons--;
+    }
+    struct ip_net dotted;
+    char in_groups[64];
+    if (colons && ip_parse(slice_skip(text, colons), &dotted)) {
+        snprintf(in_groups, sizeof(in_groups), "%.*s%x:%x", SLICE_ARG(slice_head(text, colons)),
+                 be32_get(dotted.ip) >> 16, be32_get(dotted.ip) & 0xffff);
+        text = slice_str(in_groups);
+    }
+    if (!ip_parse(text, to)) {
+        return false;
+    }
+    if (to->len == 16 && memcmp(to->ip, mapped, sizeof(mapped)) == 0) {
+        memmove(to->ip, to->ip + sizeof(mapped), 4);
+        to->len = 4;
+        to->bits = 32;
+    }
+    return true;
+}
+
+static bool is_same_address(struct slice a, struct slice b)
+{
+    struct ip_net x, y;
+    return slice_eq(a, b) || (read_address(a, &x) && read_address(b, &y) && ip_net_holds(&x, &y));
+}
+
 struct slice kacl_group_of(struct slice principal)
 {
     static const struct slice type = SLICE_LIT("Group:");
@@ -106,7 +144,7 @@ static bool names_client(struct slice principal, const struct kacl_case *c)
 static bool is_for(const struct kacl *a, const struct kacl_case *c)
 {
     return names_client(a->principal, c) &&
-           (!c->host.p || slice_eq_str(a->host, "*") || slice_eq(a->host, c->host) ||
+           (!c->host.p || slice_eq_str(a->host, "*") || is_same_address(a->host, c->host) ||
             (c->has_ranges && is_in_range(a->host, c->host)));
 }
 

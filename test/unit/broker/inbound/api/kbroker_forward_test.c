@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -590,6 +591,28 @@ static bool may_read(struct krig *r, const char *host)
                       SLICE_LIT("t"), KACL_READ);
 }
 
+static void test_a_denial_counts_in_each_spelling_of_its_address(void **state)
+{
+    (void)state;
+    static const char *const spellings[][2] = {{"::1", "0:0:0:0:0:0:0:1"},
+                                               {"[::1]", "0:0:0:0:0:0:0:1"},
+                                               {"FD00:0DB8::A", "fd00:db8:0:0:0:0:0:a"},
+                                               {"::ffff:10.0.0.1", "10.0.0.1"},
+                                               {"::FFFF:a00:1", "10.0.0.1"},
+                                               {"010.000.000.001", "10.0.0.1"}};
+    for (size_t i = 0; i < sizeof(spellings) / sizeof(*spellings); i++) {
+        char denial[64];
+        snprintf(denial, sizeof(denial), "Deny Read %s", spellings[i][0]);
+        struct kcluster_setting acls[] = {{SLICE_LIT("User:ann"), SLICE_LIT("Allow Read *")},
+                                          {SLICE_LIT("User:ann"), slice_str(denial)}};
+        struct krig *r = rig(STANDARD);
+        krig_tell_entity(r, "acls/literal/Topic/t", acls, 2);
+        assert_false(may_read(r, spellings[i][1]));
+        assert_true(may_read(r, "10.0.0.2") && may_read(r, "0:0:0:0:0:0:a00:1"));
+        krig_free(&r);
+    }
+}
+
 static void test_ranges_of_hosts(void **state)
 {
     (void)state;
@@ -597,7 +620,6 @@ static void test_ranges_of_hosts(void **state)
         {SLICE_LIT("User:ann"), SLICE_LIT("Allow Read 10.0.0.0/8")},
         {SLICE_LIT("User:ann"), SLICE_LIT("Deny All 10.1.2.77/25")},
         {SLICE_LIT("User:ann"), SLICE_LIT("Allow Read fd00::/9")},
-        {SLICE_LIT("User:ann"), SLICE_LIT("Allow Read ::1")}, // Kafka compares it as text
         {SLICE_LIT("User:ann"), SLICE_LIT("Allow Read 11.0.0.0/33")},
         {SLICE_LIT("User:ann"), SLICE_LIT("Deny TwoPhaseCommit *")}};
     struct krig *r = rig(STANDARD);
@@ -676,6 +698,7 @@ int main(void)
         cmocka_unit_test(test_api_versions),
         cmocka_unit_test(test_a_fenced_broker_names_another),
         cmocka_unit_test(test_ranges_of_hosts),
+        cmocka_unit_test(test_a_denial_counts_in_each_spelling_of_its_address),
         cmocka_unit_test(test_a_malformed_range_is_refused),
         cmocka_unit_test(test_who_may_write_to_some_topic),
     };
