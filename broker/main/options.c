@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "broker/outbound/os/java_options.h"
 #include "broker/outbound/os/providers.h"
+#include "broker/storage/files/owner.h"
 #include "broker/storage/files/names.h"
 #include "limits.h"
 #include "node/version.h"
@@ -199,6 +200,19 @@ static enum err choose_mode(struct options *o, struct buf *warnings, struct buf 
     return ERR_OK;
 }
 
+// Kafka's default is below /tmp, which systems empty. It serves only a node whose data are there.
+static enum err check_data_folder(const struct ksettings *s, struct buf *why)
+{
+    bool is_chosen = ksettings_is_given(s, "log.dirs") || ksettings_is_given(s, "log.dir") ||
+                     (!s->is_broker && ksettings_is_given(s, "metadata.log.dir"));
+    if (is_chosen || folder_has(slice_str(s->log_dir), PLOG_OWNER_FILE)) {
+        return ERR_OK;
+    }
+    buf_fmt(why, "log.dirs is not set; name a folder that the system does not empty, unlike %s",
+            s->log_dir);
+    return ERR_INVALID;
+}
+
 static enum err finish(struct options *o, const struct pair *sets, size_t sets_n,
                        struct buf *warnings, struct buf *why)
 {
@@ -225,7 +239,8 @@ static enum err finish(struct options *o, const struct pair *sets, size_t sets_n
     o->settings.is_only_checked = o->only_check;
     e = e ? e : providers_resolve(&o->settings, warnings, why);
     e = e ? e : ksettings_finish(&o->settings, warnings, why);
-    return e ? e : choose_mode(o, warnings, why);
+    e = e ? e : choose_mode(o, warnings, why);
+    return e ? e : check_data_folder(&o->settings, why);
 }
 
 static bool take_file(struct options *o, char **rest, int n)

@@ -97,8 +97,9 @@ static enum err check_trust(struct env *env, const struct tls_settings *s, bool 
         return ERR_UNSUPPORTED;
     }
     if (checks_clients && !s->trust_store) {
-        log_warn(&env->log, "ssl.client.auth: every issuer that this system trusts can admit "
-                            "clients, because ssl.truststore.location is not set");
+        log_error(&env->log, "ssl.client.auth needs ssl.truststore.location, or else every issuer "
+                             "that this system trusts could admit clients");
+        return ERR_INVALID;
     }
     return ERR_OK;
 }

@@ -126,6 +126,18 @@ def test_the_last_java_flag_counts(tmp_path):
     assert code == 1 and "narrow.jks: No such file" in said, said
 
 
+def test_no_data_go_below_tmp_by_default(tmp_path):
+    def start(text, *options):
+        (tmp_path / "short").write_text("zookeeper.connect=127.0.0.1:1\n" + text)
+        return subprocess.run([BIN, *options, "short"], cwd=tmp_path, text=True,
+                              capture_output=True, timeout=20, check=False)
+
+    for options in ["--check-config"], []:
+        done = start("", *options)
+        assert done.returncode and "log.dirs is not set" in done.stderr, done.stderr
+    assert start("log.dir=data\n", "--check-config").returncode == 0
+
+
 def test_listeners_that_would_admit_too_many_clients(tmp_path):
     key = Authority(tmp_path).issue("broker")
     text = f"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location={key}\n"
@@ -133,8 +145,11 @@ def test_listeners_that_would_admit_too_many_clients(tmp_path):
     assert check(tmp_path, text, **revocation)[0] == 0
     code, said = check(tmp_path, text + "ssl.client.auth=required", **revocation)
     assert code == 1 and "revoked certificates" in said, said
-    code, said = check(tmp_path, text + "ssl.client.auth=required")
-    assert code == 0 and "every issuer that this system trusts" in said, said
+    for asks in "required", "requested":
+        code, said = check(tmp_path, text + f"ssl.client.auth={asks}")
+        assert code == 1 and "needs ssl.truststore.location" in said, said
+    text += f"ssl.client.auth=required\nssl.truststore.location={key}"
+    assert check(tmp_path, text)[0] == 0
 
 
 def test_settings_for_tls_do_not_stop_a_broker_without_tls(tmp_path):
