@@ -91,6 +91,13 @@ void reversal_on_replica(struct truth *truth, struct partition *p, int32_t id)
     }
 }
 
+// A loss in either cluster may have given an offset below the cut two different records.
+static bool may_differ(const struct truth *truth, const struct partition *p)
+{
+    const struct topic *from = truth_topic(&truth->cluster->pair->source->truth, p->topic->name);
+    return p->lost || (from && p->index < from->partitions_n && from->partitions[p->index].lost);
+}
+
 // A former leader that knows nothing of the reversal may still append in its epoch.
 void reversal_end(struct truth *truth, struct topic *t)
 {
@@ -103,7 +110,7 @@ void reversal_end(struct truth *truth, struct topic *t)
         if (t->is_compacted && p->cut.offset < p->cut.shared) {
             ledger_on_emptied(&truth->cluster->ledger, truth_in_ledger(p));
         }
-        if (p->lost && p->cut.offset < p->cut.shared) {
+        if (p->cut.offset < p->cut.shared && may_differ(truth, p)) {
             ledger_on_recopy(&truth->cluster->ledger, truth_in_ledger(p));
         }
         p->cut.epoch = p->cut.epoch < p->epoch ? p->epoch - 1 : p->cut.epoch;
